@@ -193,7 +193,7 @@ limits:
 # ---- messages ---------------------------------------------------------------------------------
 message:
   #idempotent: true               # a repeated client_msg_no is stored once and gets the same answer
-  #editWindow: 24h                # how long the author may edit, in requests with enforce
+  #editWindow: 24h                # how long the author may edit
   #revokeWindow: 2m               # the same for recalls
 api:
   #batch: true                    # /user/token/batch and /channel/batch
@@ -231,8 +231,8 @@ channel:
   #cacheCount: 262144             # channels kept in memory, at least 16 per slot; one with a long history
                                   # counts as up to 24
   #createIfNoExist: true          # false: a SEND to a group nobody created gets reason 5
-  #history: all                   # joined: enforced reads and search hide what was sent before a member
-                                  # joined; search also does so while this is not set
+  #history: all                   # joined: the history and search hide what was sent before a member
+                                  # joined
   #subscriberCompressOfCount: 0   # gzip the receivers of msg.offline above this; 0: never
   #onlineCmdChannelId: systemcmdonline   # channel of commands to all online users
 customerService:

@@ -54,6 +54,7 @@ struct ConversationQuery {
     std::vector<ChannelPosition> known{};
     std::vector<uint8_t> exclude_types{};
     int32_t page = 0, page_size = 0; // pages start at 1; 0 turns paging off
+    std::optional<bool> enforce{};   // false: also what the user may not read
 };
 
 class Conversations {
@@ -123,7 +124,7 @@ private:
         q.page_size = query.page_size;
         q.channels = named.data();
         q.n_channels = named.size();
-        q.enforce = enforce;
+        q.enforce = enforce ? 1 : detail::enforcement(query.enforce);
         return caller_.call<Details>(wkim_conversation_sync, &q);
     }
     Call<ConversationPage> list_as(std::string_view cursor, uint32_t limit, uint64_t since_ms,

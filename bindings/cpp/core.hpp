@@ -103,6 +103,14 @@ inline wkim_slice slice(std::string_view s)
     return {reinterpret_cast<const uint8_t *>(s.data()), s.size()};
 }
 
+namespace detail {
+// Unset: the rights of the user, if one is named. True needs a user. False: the back-end's rights.
+inline uint8_t enforcement(std::optional<bool> enforce)
+{
+    return enforce == false ? WKIM_ENFORCE_OFF : enforce.has_value();
+}
+} // namespace detail
+
 // Text, or anything that makes a span of std::byte or uint8_t.
 struct Bytes : wkim_slice {
     Bytes() : wkim_slice{} {}
@@ -156,6 +164,7 @@ struct Range {
     std::string_view as{}; // who reads; needed for a person, because a chat has two sides
     uint64_t from_seq = 0; // the first message; 0: the newest `limit` messages
     int32_t limit = 0;     // 0: WKIM_SYNC_LIMIT_DEFAULT
+    std::optional<bool> enforce{}; // false: with the back-end's rights, although a user is named
 };
 
 // ---- results: they own --------------------------------------------------------------------------
@@ -888,6 +897,7 @@ public:
         r.start_seq = range.from_seq;
         r.pull_up = range.from_seq != 0;
         r.limit = range.limit;
+        r.enforce = detail::enforcement(range.enforce);
         return call<Page<Message>>(wkim_message_sync, &r);
     }
 

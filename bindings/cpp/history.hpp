@@ -12,6 +12,7 @@ struct Selection {
     std::vector<int64_t> ids{};
     std::vector<std::string> client_msg_nos{};
     bool oldest = false; // of a repeated client_msg_no; otherwise the newest
+    std::optional<bool> enforce{}; // false: with the back-end's rights, although a user is named
 };
 
 // Each limit is 0 for the node's setting, WKIM_UNLIMITED, or a number.
@@ -48,7 +49,8 @@ struct MessageTrace {
 
 class History {
 public:
-    // `as` is the user whose view it is. A person channel and newest_own() need it.
+    // The calls have the rights of `as`, which newest_own() needs. No user may remove messages or
+    // set limits: leave `as` empty, and name a direct chat "a@b".
     History(Caller &caller, Channel c, std::string_view as = {})
         : caller_(caller), id_(c.id), as_(as), type_(c.kind())
     {
@@ -109,7 +111,7 @@ private:
         f.client_msg_nos = numbers.slices.data();
         f.n_client_msg_nos = numbers.slices.size();
         f.oldest = s.oldest;
-        f.enforce = enforce;
+        f.enforce = enforce ? 1 : detail::enforcement(s.enforce);
         return caller_.call<T>(function, &f);
     }
     Caller &caller_;

@@ -55,9 +55,9 @@ struct UnreadTotal {
 
 class Inbox {
 public:
-    // With `enforce`, only for the channels that the user may read.
-    Inbox(Caller &caller, std::string_view uid, bool enforce = false)
-        : caller_(caller), uid_(uid), enforce_(enforce)
+    // Unless `enforce` is false, only for the channels that the user may read.
+    Inbox(Caller &caller, std::string_view uid, bool enforce = true)
+        : caller_(caller), uid_(uid), enforce_(detail::enforcement(enforce))
     {
     }
 
@@ -125,7 +125,7 @@ private:
     }
     Caller &caller_;
     std::string uid_;
-    bool enforce_;
+    uint8_t enforce_;
 };
 
 } // namespace wkim

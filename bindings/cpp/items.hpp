@@ -59,7 +59,7 @@ struct HistoryScan {
     std::string as{};       // who reads; needed for a person
     uint64_t after_seq = 0; // only messages above it
     bool newest_first = false;
-    bool enforce = false; // only what `as` may read
+    std::optional<bool> enforce{}; // false: with the back-end's rights, although a user is named
 };
 
 inline PagedRange<Message> all_history(Caller &caller, Channel c, const HistoryScan &scan = {})
@@ -68,7 +68,7 @@ inline PagedRange<Message> all_history(Caller &caller, Channel c, const HistoryS
     r.channel_type = c.kind();
     r.start_seq = scan.newest_first ? 0 : scan.after_seq + 1;
     r.pull_up = !scan.newest_first;
-    r.enforce = scan.enforce;
+    r.enforce = detail::enforcement(scan.enforce);
     return PagedRange<Message>(
         [&caller, id = std::string(c.id), s = HistoryScan(scan), r](const std::string &) mutable {
             r.login_uid = slice(s.as);
@@ -97,14 +97,16 @@ inline PagedRange<std::string> all_members(Caller &caller, Channel c,
 
 // In an order that new messages do not change. WKIM_EAGAIN: one cannot be read now.
 inline PagedRange<ConversationDetail> all_conversations(Caller &caller, std::string_view uid,
-                                                        bool enforce = false)
+                                                        bool enforce = true)
 {
     using Details = Conversations::Details;
     return PagedRange<ConversationDetail>([&caller, as = std::string(uid),
                                            enforce](const std::string &cursor) -> Result<Details> {
-        auto page =
-            (enforce ? Viewer(caller, as).list(cursor) : Conversations(caller, as).list(cursor))
-                .result();
+        wkim_conversation_page query = WKIM_INIT(wkim_conversation_page);
+        query.uid = slice(as);
+        query.cursor = slice(cursor);
+        query.enforce = detail::enforcement(enforce);
+        auto page = caller.call<ConversationPage>(wkim_conversation_list, &query).result();
         if (!page)
             return page.error();
         Details &found = page.value();

@@ -15,8 +15,8 @@ struct Edit {
     uint64_t version = 0;          // the version being edited
     std::string_view request_id{}; // makes a retry return the first result
     std::optional<uint64_t> epoch{};
-    bool enforce = false;   // only the author may make the change,
-    uint64_t window_ms = 0; // and only to a message this young; 0: any
+    std::optional<bool> enforce{}; // false: with the back-end's rights, although a user is named
+    uint64_t window_ms = 0; // a user may change only their own message, if it is this young; 0: any
 };
 
 struct Edited : wkim_edited {
@@ -199,7 +199,7 @@ private:
         c.expected_version = e.version;
         c.expected_epoch = e.epoch.value_or(0);
         c.check_epoch = e.epoch.has_value();
-        c.enforce = e.enforce;
+        c.enforce = detail::enforcement(e.enforce);
         c.window_ms = e.window_ms;
         c.notify_cmd = notify;
         return caller_.call<Edited>(function, &c);

@@ -17,7 +17,7 @@ struct ViewQuery {
     bool forward = false;
     int32_t limit = 0; // 0: WKIM_SYNC_LIMIT_DEFAULT
     bool reactions = false;
-    bool enforce = false; // only what `as` may read
+    std::optional<bool> enforce{}; // false: with the back-end's rights, although a user is named
 };
 
 // Oldest first. It can be short or empty although there is more. While `more` is true, continue
@@ -58,7 +58,7 @@ inline Call<ViewPage> history_view(Caller &caller, Channel c, const ViewQuery &q
     r.limit = query.limit;
     r.with_threads = 1;
     r.with_reactions = query.reactions;
-    r.enforce = query.enforce;
+    r.enforce = detail::enforcement(query.enforce);
     return caller.call<ViewPage>(wkim_message_sync, &r);
 }
 

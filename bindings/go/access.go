@@ -26,6 +26,15 @@ const (
 	ChannelHistoryDefault = C.WKIM_CHANNEL_FLAG_HISTORY_DEFAULT
 )
 
+// enforcement is the enforce of a call. Without either wish, a call has the rights of the user
+// whom it names.
+func enforcement(needsUser, unchecked bool) C.uint64_t {
+	if unchecked && !needsUser {
+		return C.WKIM_ENFORCE_OFF
+	}
+	return C.uint64_t(flag(needsUser))
+}
+
 // Viewer reads only what one user may read. A refused call has the Error.Refusal
 // "channel_not_accessible".
 type Viewer struct {

@@ -75,12 +75,13 @@ type ConversationQuery struct {
 	SinceVersion   int64
 	Known          []Position
 	ExcludeTypes   []ChannelType
-	Page, PageSize int // pages start at 1; 0 turns paging off
+	Page, PageSize int  // pages start at 1; 0 turns paging off
+	Unchecked      bool // also what the user may not read
 }
 
 // SyncConversations returns uid's conversations with their recent messages, newest first.
 func (n *Node) SyncConversations(ctx context.Context, uid string, q ConversationQuery) ([]ConversationDetail, error) {
-	return n.syncConversations(ctx, uid, q, nil, 0)
+	return n.syncConversations(ctx, uid, q, nil, enforcement(false, q.Unchecked))
 }
 
 func (n *Node) syncConversations(ctx context.Context, uid string, q ConversationQuery, only []Position, enforce C.uint64_t) ([]ConversationDetail, error) {

@@ -9,11 +9,12 @@ import (
 
 // Selection names messages of one channel.
 type Selection struct {
-	As           string // whose view it is; required for a person channel
+	As           string // who acts, with their rights; without it, name a direct chat "a@b"
 	Seqs         []uint64
 	IDs          []int64
 	ClientMsgNos []string
 	Oldest       bool // select the oldest message with a repeated ClientMsgNo instead of the newest
+	Unchecked    bool // act with the back-end's rights, although As is set
 }
 
 func (a *arguments) selection(c Channel, s Selection) *C.wkim_message_find {
@@ -21,7 +22,8 @@ func (a *arguments) selection(c Channel, s Selection) *C.wkim_message_find {
 		channel_id: a.text(c.ID), channel_type: c.kind(), oldest: C.uint8_t(flag(s.Oldest)),
 		seqs: (*C.uint64_t)(array(a, s.Seqs)), n_seqs: C.size_t(len(s.Seqs)),
 		ids: (*C.int64_t)(array(a, s.IDs)), n_ids: C.size_t(len(s.IDs)),
-		client_msg_nos: a.texts(s.ClientMsgNos), n_client_msg_nos: C.size_t(len(s.ClientMsgNos))}
+		client_msg_nos: a.texts(s.ClientMsgNos), n_client_msg_nos: C.size_t(len(s.ClientMsgNos)),
+		enforce: enforcement(false, s.Unchecked)}
 }
 
 func messageAt(r *C.wkim_reply, i C.size_t) *Message { return readMessage(C.wkim_reply_message(r, i)) }
@@ -33,7 +35,8 @@ func (n *Node) FindMessages(ctx context.Context, c Channel, s Selection) ([]*Mes
 	}), each(messageAt))
 }
 
-// LastMessage returns a channel's newest message, or nil if it has none. A person channel needs as.
+// LastMessage returns the newest message that the user as can see, or nil. With an empty as it is
+// the channel's newest.
 func (n *Node) LastMessage(ctx context.Context, c Channel, as string) (*Message, error) {
 	found, err := call(ctx, n, request(func(a *arguments) C.int {
 		return C.wkim_message_last(n.c, a.text(as), a.text(c.ID), c.kind(), 1, a.queue, a.tag)

@@ -8,6 +8,7 @@ import (
 	"context"
 	"encoding/json"
 	"fmt"
+	"strings"
 	"time"
 	"unsafe"
 )
@@ -17,6 +18,7 @@ const (
 	FlagNoPersist = C.WKIM_FLAG_NO_PERSIST
 	FlagRedDot    = C.WKIM_FLAG_RED_DOT
 	FlagSyncOnce  = C.WKIM_FLAG_SYNC_ONCE
+	FlagQuiet     = C.WKIM_FLAG_QUIET // in a send: the message is neither unread nor pushed
 )
 
 // Message is a message as stored.
@@ -83,8 +85,11 @@ func (n *Node) Delete(ctx context.Context, m *Message) error {
 	if m.stored != "" {
 		channel = m.stored
 	}
+	if isPair := m.To.Type == PersonType || m.To.Type == C.WKIM_CHANNEL_AGENT; isPair && m.From != "" && !strings.Contains(channel, "@") {
+		channel = m.From + "@" + channel
+	}
 	count, err := call(ctx, n, func(q *C.wkim_queue, tag C.uint64_t) C.wkim_error {
-		return C.native_delete(n.c, m.From, channel, C.uint8_t(m.To.Type), C.int64_t(m.ID), q, tag)
+		return C.native_delete(n.c, channel, C.uint8_t(m.To.Type), C.int64_t(m.ID), q, tag)
 	}, func(r *C.wkim_reply) uint64 { return uint64(C.wkim_reply_deleted(r).count) })
 	if err == nil && count == 0 {
 		return &Error{Code: ErrNotFound, Text: fmt.Sprintf("there is no message %d in channel %s", m.ID, m.To.ID)}
@@ -95,14 +100,15 @@ func (n *Node) Delete(ctx context.Context, m *Message) error {
 // Range says which messages History gives: the newest; those up to Start; or, with Forward, those from
 // Start on.  End is the number at which it stops; it is not given itself.
 type Range struct {
-	As         string // whose view it is; a person's channel needs it
+	As         string // who reads, with their rights; without it, name a direct chat "a@b"
 	Start, End uint64
 	Forward    bool
-	Limit      int // 0: 100
+	Limit      int  // 0: 100
+	Unchecked  bool // read with the back-end's rights, although As is set
 }
 
 func (r Range) checkReader(c Channel) error {
-	if r.As == "" && (c.Type == 0 || c.Type == PersonType) {
+	if r.As == "" && (c.Type == 0 || c.Type == PersonType) && !strings.Contains(c.ID, "@") {
 		return invalid("Range.As is empty: say who has this chat with the person")
 	}
 	return nil
@@ -110,7 +116,7 @@ func (r Range) checkReader(c Channel) error {
 
 // History gives messages of a channel by rising number.
 func (n *Node) History(ctx context.Context, c Channel, r Range) ([]*Message, error) {
-	return n.history(ctx, c, r, 0)
+	return n.history(ctx, c, r, enforcement(false, r.Unchecked))
 }
 
 func (n *Node) history(ctx context.Context, c Channel, r Range, enforce C.uint64_t) ([]*Message, error) {

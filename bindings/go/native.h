@@ -164,12 +164,11 @@ static inline wkim_error native_history(wkim_node *n, wkim_message_range r, _GoS
     return native_result(wkim_message_sync(n, &r, q, tag));
 }
 
-static inline wkim_error native_delete(wkim_node *n, _GoString_ login_uid, _GoString_ channel,
-                                       uint8_t type, int64_t id, wkim_queue *q, uint64_t tag)
+static inline wkim_error native_delete(wkim_node *n, _GoString_ channel, uint8_t type, int64_t id,
+                                       wkim_queue *q, uint64_t tag)
 {
     wkim_message_find f = WKIM_INIT(wkim_message_find);
 
-    f.login_uid = native_text(login_uid);
     f.channel_id = native_text(channel);
     f.channel_type = type;
     f.ids = &id;

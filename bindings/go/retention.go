@@ -28,7 +28,8 @@ type RetentionStatus struct {
 	Removing          uint64 // deleted messages that still take disk space
 }
 
-// SetRetention replaces a channel's limits. A person channel needs as.
+// SetRetention replaces a channel's limits. No user may do that: leave as empty, and name a direct
+// chat "a@b".
 func (n *Node) SetRetention(ctx context.Context, c Channel, as string, r Retention) error {
 	if r.MaxAge < Unlimited {
 		return invalid("Retention.MaxAge is %v: it must be positive, 0 or Unlimited", r.MaxAge)
@@ -54,7 +55,7 @@ func retentionOf(seconds, messages, bytes C.int64_t) Retention {
 	return Retention{MaxAge: age, MaxMessages: int64(messages), MaxBytes: int64(bytes)}
 }
 
-// Retention returns a channel's limits. A person channel needs as.
+// Retention returns a channel's limits. The user as, unless empty, must be allowed to read it.
 func (n *Node) Retention(ctx context.Context, c Channel, as string) (RetentionStatus, error) {
 	return call(ctx, n, request(func(a *arguments) C.int {
 		return C.wkim_limits_get(n.c, a.text(as), a.text(c.ID), c.kind(), a.queue, a.tag)
@@ -74,7 +75,7 @@ func (n *Node) DeleteMessages(ctx context.Context, c Channel, s Selection) (int,
 }
 
 // DeleteHistory deletes a channel's messages up to and including throughSeq, for all members.
-// A person channel needs as.
+// No user may do that: leave as empty, and name a direct chat "a@b".
 func (n *Node) DeleteHistory(ctx context.Context, c Channel, as string, throughSeq uint64) error {
 	return n.exec(ctx, func(a *arguments) C.int {
 		return C.wkim_history_delete(n.c, a.text(as), a.text(c.ID), c.kind(), C.uint64_t(throughSeq), a.queue, a.tag)

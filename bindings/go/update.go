@@ -27,8 +27,9 @@ type Edit struct {
 	Version   uint64        // the version being edited
 	RequestID string        // makes a retry return the first result
 	Epoch     *uint64       // the expected content epoch; nil: any
-	Enforce   bool          // only the author may make the change,
-	Window    time.Duration // and only to a message this young; 0: any
+	Enforce   bool          // fail if the handle has no user
+	Window    time.Duration // a user may change only their own message, if it is this young; 0: any
+	Unchecked bool          // act with the back-end's rights, although the handle has a user
 }
 
 // Edited is the result of an edit or a recall.
@@ -89,7 +90,7 @@ func (u Updates) change(ctx context.Context, e Edit, revoke bool, notify C.uint6
 		c := C.wkim_edit{size: C.sizeof_wkim_edit, login_uid: a.text(u.uid), channel_id: a.text(u.channel.ID),
 			channel_type: u.channel.kind(), message_id: C.int64_t(e.ID), payload: a.bytes(e.Payload),
 			request_id: a.text(e.RequestID), expected_version: C.uint64_t(e.Version),
-			enforce: C.uint8_t(flag(e.Enforce)), window_ms: C.uint64_t(e.Window.Milliseconds()), notify_cmd: notify}
+			enforce: C.uint8_t(enforcement(e.Enforce, e.Unchecked)), window_ms: C.uint64_t(e.Window.Milliseconds()), notify_cmd: notify}
 		if e.Epoch != nil {
 			c.check_epoch, c.expected_epoch = 1, C.uint64_t(*e.Epoch)
 		}

@@ -31,7 +31,8 @@ func TestEditsReactionsAndReceipts(t *testing.T) {
 	ok(ann.Revoke(ctx, wkim.Edit{ID: id, Enforce: true}))
 	same(t, ok(bob.Sync(ctx, query)).Messages[0].Revoker, "ann")
 
-	ok(node.DeleteMessages(ctx, wkim.Person("bob"), wkim.Selection{As: "ann", Seqs: []uint64{1}}))
+	is(t, errorOf(node.DeleteMessages(ctx, wkim.Person("bob"), wkim.Selection{As: "ann", Seqs: []uint64{1}})), wkim.ErrDenied)
+	ok(node.DeleteMessages(ctx, wkim.Person("bob"), wkim.Selection{As: "ann", Seqs: []uint64{1}, Unchecked: true}))
 	same(t, ok(bob.CatchUp(ctx, query.Cursor)).Deleted, []uint64{1})
 }
 

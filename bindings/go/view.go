@@ -48,7 +48,7 @@ type ViewPage struct {
 
 // HistoryView reads one page of the main view, of a thread or of the pinned messages.
 func (n *Node) HistoryView(ctx context.Context, c Channel, q ViewQuery) (ViewPage, error) {
-	return n.historyView(ctx, c, q, 0)
+	return n.historyView(ctx, c, q, enforcement(false, q.Unchecked))
 }
 
 // HistoryView is Node.HistoryView with the user as Range.As.

@@ -130,7 +130,7 @@ func (a app) conversations(ctx context.Context, r request) (any, error) {
 }
 
 func (a app) markRead(ctx context.Context, r request) (any, error) {
-	// The node trusts its application, so check that the chat is the caller's own.
+	// The node would refuse a stranger too, but this API answers 404.
 	chat := wkim.Channel{ID: r.ChannelID, Type: r.ChannelType}
 	if chat.Type == wkim.PersonType && validUID.MatchString(chat.ID) {
 		return object{}, a.node.MarkRead(ctx, r.caller, chat)

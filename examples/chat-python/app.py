@@ -169,7 +169,7 @@ async def conversations(user: User) -> list[Conversation]:
 
 @app.post("/conversations/read")
 async def mark_read(user: User, channel: Channel) -> dict[str, str]:
-    # The node trusts its application, so check that the chat is the user's own.
+    # The node would refuse a stranger too, but this API answers 404.
     if channel.channel_type == wkim.ChannelType.GROUP and not await node.is_member(channel.channel_id, user):
         raise HTTPException(404, "you are not in this group")
     if not wkim.is_valid_channel_id(channel.channel_id):

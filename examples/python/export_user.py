@@ -29,8 +29,8 @@ ENDINGS = {"image/webp": ".webp", "image/avif": ".avif", "audio/webm": ".weba", 
 
 
 def call(path: str, **body: Any) -> Any:
-    """With `enforce`, the server answers as if the user had asked."""
-    request = urllib.request.Request(API + path, json.dumps({**body, "enforce": True}).encode(), {"token": TOKEN})
+    """The body names the user, so the server answers as if they had asked."""
+    request = urllib.request.Request(API + path, json.dumps(body).encode(), {"token": TOKEN})
     with urllib.request.urlopen(request, timeout=60) as response:
         return json.load(response)
 

@@ -1,14 +1,22 @@
 /* The access rule: what a user may do in a channel.  Call rules: node.h.  Channels are named as in
  * message.h.
  *
- * Participants and subscribers may read a channel, and anyone an info channel, unless they are on
- * its deny list or it is disbanded.  They do not see messages from before they last deleted the
- * conversation, nor, with WKIM_CHANNEL_FLAG_HISTORY_JOINED, from before they joined.
+ * Participants and subscribers may read a channel, unless they are on its deny list or it is
+ * disbanded.  They do not see other people's private stream lanes, messages from before they last
+ * deleted the conversation, nor, with WKIM_CHANNEL_FLAG_HISTORY_JOINED, from before they joined.
  *
- * Reads follow the rule when their `enforce` is not 0, and then also leave out other people's
- * private stream lanes.  A refusal is WKIM_EDENIED with the wkim_reply_refusal
- * "channel_not_accessible"; lists of conversations leave the channel out instead.  WKIM_EBUSY: the
- * data source has given no answer. */
+ * A call that names a user as login_uid, or as the uid of conversations, has that user's rights.
+ * Where it has an `enforce`, that is one of:
+ *
+ *     0                  the user's rights if one is named, and otherwise the back-end's
+ *     1                  the user's rights, and WKIM_EINVAL if none is named
+ *     WKIM_ENFORCE_OFF   the back-end's rights
+ *
+ * Without a login_uid, name a direct chat by both users, as "a@b".  The from_uid of a send or an
+ * event is only the sender that others see: a send has that user's rights with `enforce` 1.
+ *
+ * A refusal is WKIM_EDENIED with the wkim_reply_refusal "channel_not_accessible"; lists of
+ * conversations leave the channel out instead.  WKIM_EBUSY: the data source has given no answer. */
 #ifndef WKIM_ACCESS_H
 #define WKIM_ACCESS_H
 
@@ -22,8 +30,8 @@ enum wkim_action {
     WKIM_ACTION_READ = 0,   /* also read receipts, and recalling one's own message */
     WKIM_ACTION_SEND = 1,   /* as a client */
     WKIM_ACTION_UPDATE = 2, /* editing and reacting, which need both of the above */
-    /* As reading, but where no history setting applies, stored members start at their join.  Its
-     * first_seq ignores deleted_to_seq, which wkim_conversation_channels gives for all channels. */
+    /* As reading, but its first_seq ignores deleted_to_seq, which wkim_conversation_channels gives
+     * for all channels. */
     WKIM_ACTION_SEARCH = 3
 };
 

@@ -15,8 +15,8 @@ enum wkim_channel_flag {
     WKIM_CHANNEL_FLAG_DISBAND = 2,
     WKIM_CHANNEL_FLAG_SEND_BAN = 4,
     WKIM_CHANNEL_FLAG_LARGE = 8,
-    WKIM_CHANNEL_FLAG_ALLOW_STRANGER = 16,
-    /* What members see in enforced reads and search (access.h).  Give at most one of these three;
+    WKIM_CHANNEL_FLAG_ALLOW_STRANGER = 16, /* of an info channel: anybody may read it */
+    /* What members see in the history and in search (access.h).  Give at most one of these three;
      * without any, the channel keeps its setting. */
     WKIM_CHANNEL_FLAG_HISTORY_ALL = 256,
     WKIM_CHANNEL_FLAG_HISTORY_JOINED = 512,  /* only messages since they joined */

@@ -9,7 +9,8 @@ extern "C" {
 #endif
 
 /* Messages: the commands of all channels of the uid that are not acknowledged, oldest first in each
- * channel, at most limit (0: 200).  What is handed out is remembered durably. */
+ * channel, at most limit (0: 200).  Channels that the uid may not read (access.h) are left
+ * out, unless it is bound to them.  What is handed out is remembered durably. */
 WKIM_API int wkim_command_sync(wkim_node *n, wkim_slice uid, uint32_t limit, wkim_queue *q,
                                uint64_t tag);
 /* Acknowledge what a sync handed out: the one whose last (or highest) message_seq is

@@ -61,7 +61,7 @@ typedef struct wkim_conversation_query {
     int32_t only_unread;
     int32_t page;       /* 0: no paging */
     int32_t page_size;
-    uint64_t enforce; /* 1: only what uid may read (access.h) */
+    uint64_t enforce; /* access.h; by default, only what uid may read */
     const wkim_channel_pos *channels; /* if any: as wkim_conversation_sync_channels of these */
     size_t n_channels;
 } wkim_conversation_query;
@@ -93,6 +93,7 @@ typedef struct wkim_channel_name {
 WKIM_API const wkim_channel_name *wkim_reply_channel(const wkim_reply *r, size_t i);
 /* Channels that uid has a conversation of.  100,000 at most: groups first then, visitors last. */
 WKIM_API int wkim_conversation_channels(wkim_node *n, wkim_slice uid, wkim_queue *q, uint64_t tag);
+/* These two and wkim_conversation_activate need a uid who may read the channel (access.h). */
 WKIM_API int wkim_conversation_clear_unread(wkim_node *n, wkim_slice uid, wkim_slice channel_id,
                                             uint8_t channel_type, wkim_queue *q, uint64_t tag);
 WKIM_API int wkim_conversation_set_unread(wkim_node *n, wkim_slice uid, wkim_slice channel_id,
@@ -112,7 +113,7 @@ typedef struct wkim_conversation_page {
     uint64_t coverage_ms; /* of a finished list: only what changed since; 0: everything */
     uint32_t limit;       /* 0: 100, at most WKIM_CONVERSATION_PAGE_MAX */
     uint32_t reserved;
-    uint64_t enforce; /* 1: only what uid may read (access.h) */
+    uint64_t enforce; /* access.h; by default, only what uid may read */
     const wkim_channel_pos *channels; /* if any: as wkim_conversation_retry of these */
     size_t n_channels;
 } wkim_conversation_page;
@@ -165,7 +166,7 @@ typedef struct wkim_conversation_change {
     uint8_t pinned;
     uint8_t fields;        /* configure: which of the three above; enum wkim_conversation_field */
     uint8_t channel_type;
-    uint8_t enforce;       /* 1: WKIM_EDENIED unless uid may read the channel (access.h) */
+    uint8_t enforce;       /* access.h; by default, uid must be allowed to read the channel */
     uint8_t reserved[4];
     /* Not 0: the change may wait up to 400 ms, to share a write with others.  As always, it is
      * stored and visible when the reply comes. */
@@ -191,7 +192,7 @@ typedef struct wkim_unread_total {
     int32_t reserved;
 } wkim_unread_total;
 WKIM_API const wkim_unread_total *wkim_reply_unread_total(const wkim_reply *r);
-/* Answers wkim_unread_total.  enforce 1: counts only what uid may read. */
+/* Answers wkim_unread_total.  By default, it counts only what uid may read (access.h). */
 WKIM_API int wkim_conversation_unread_total(wkim_node *n, wkim_slice uid, int enforce,
                                             wkim_queue *q, uint64_t tag);
 

@@ -29,8 +29,8 @@ typedef struct wkim_event {
     wkim_slice text;
     uint64_t text_offset; /* with append_only: the bytes of the lane's text before this delta */
     uint64_t append_only; /* 1: see below */
-    wkim_slice login_uid; /* with enforce: the acting user, for whom channel_id names the channel */
-    uint64_t enforce;     /* 1: checked, moderated and charged like one from a client */
+    wkim_slice login_uid; /* the acting user, for whom channel_id names the channel; may be empty */
+    uint64_t enforce;     /* access.h; a user's event is checked, moderated and charged */
     uint64_t allow_longer; /* 1, with append_only: others may add to the lane too; see below */
 } wkim_event;
 /* JSON of the lane's state.  A "stream.delta" is answered when it is in memory and in the
@@ -48,7 +48,7 @@ typedef struct wkim_event {
  * An empty `text` is no final text.  To withdraw an answer (docs/features/streams.md), end it with
  * the payload {"snapshot":{"kind":"text","text":""}}.
  *
- * With enforce, wkim_reply_refusal names a refusal: "channel_not_accessible", "not_author",
+ * With a login_uid, wkim_reply_refusal names a refusal: "channel_not_accessible", "not_author",
  * "moderation_refused", "budget_exceeded" (repeat it later), or "snapshot_required" (moderation
  * needs whole texts: post snapshots, without append_only, in place of deltas). */
 WKIM_API int wkim_event_put(wkim_node *n, const wkim_event *e, wkim_queue *q, uint64_t tag);
@@ -62,8 +62,8 @@ typedef struct wkim_event_range {
     uint8_t channel_type;
     uint8_t include_private;
     uint8_t reserved[2];
-    wkim_slice login_uid; /* with enforce: the reader, for whom channel_id names the channel */
-    uint64_t enforce; /* 1: only what login_uid may read (access.h) */
+    wkim_slice login_uid; /* the reader, for whom channel_id names the channel; may be empty */
+    uint64_t enforce; /* access.h; by default, only what login_uid may read */
 } wkim_event_range;
 /* JSON with the newest stored state of each lane. */
 WKIM_API int wkim_event_sync(wkim_node *n, const wkim_event_range *r, wkim_queue *q, uint64_t tag);

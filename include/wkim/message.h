@@ -1,7 +1,8 @@
 /* Sending, reading and deleting messages.  Call rules: node.h.
  *
- * Channels are named as clients name them.  `login_uid` says whose view that is: a person channel
- * is named by the other person's uid, and needs it; other channels do without.
+ * Channels are named as clients name them.  `login_uid` says whose view that is, and the call has
+ * that user's rights (access.h).  A person channel is then named by the other person's uid.
+ * Without a login_uid the back-end acts, and names a person channel "a@b".
  *
  * channel_type 0 means a person in wkim_send only.  In all other calls it is a type of its own, as
  * in the HTTP API: read with WKIM_CHANNEL_PERSON what was sent with 0. */
@@ -49,7 +50,7 @@ typedef struct wkim_send {
     size_t n_subscribers;
     uint32_t expire_s;        /* 0: never */
     uint8_t channel_type;     /* 0: WKIM_CHANNEL_PERSON */
-    uint8_t flags;            /* WKIM_FLAG_NO_PERSIST | RED_DOT | SYNC_ONCE | KEEP_UNREAD */
+    uint8_t flags;            /* WKIM_FLAG_NO_PERSIST | RED_DOT | SYNC_ONCE | KEEP_UNREAD | QUIET */
     uint8_t setting;
     uint8_t keep_type_zero;   /* 1: channel_type 0 is a type of its own, as in the HTTP API */
     int64_t message_id;       /* 0: made by the node; else of wkim_message_id_make, used once */
@@ -94,7 +95,7 @@ typedef struct wkim_message_range {
     uint8_t reserved[6];
     uint64_t max_bytes;       /* of the page, which has one message at least; events may add half as
                                * much.  0, and at most: 32 MiB */
-    uint64_t enforce; /* 1: only what login_uid may read (access.h) */
+    uint64_t enforce; /* access.h; by default, only what login_uid may read */
     uint64_t root_seq;      /* with WKIM_VIEW_THREAD only */
     uint32_t view;          /* enum wkim_view */
     uint8_t with_threads;   /* 1: the reply has wkim_reply_thread */
@@ -129,7 +130,7 @@ typedef struct wkim_message_find {
     uint8_t channel_type;
     uint8_t oldest;
     uint8_t reserved[6];
-    uint64_t enforce; /* 1: only what login_uid may read (access.h); wkim_message_get only */
+    uint64_t enforce; /* access.h; by default, only what login_uid may read */
 } wkim_message_find;
 /* Messages. */
 WKIM_API int wkim_message_get(wkim_node *n, const wkim_message_find *f, wkim_queue *q,
@@ -154,7 +155,8 @@ typedef struct wkim_newest {
     uint64_t own_seq;     /* newest one that login_uid sent, 0: none; of wkim_message_own */
 } wkim_newest;
 WKIM_API const wkim_newest *wkim_reply_newest(const wkim_reply *r);
-/* wkim_newest; with `with_message` also the newest message. */
+/* wkim_newest; with `with_message` also the newest message.  With a login_uid, the two are then
+ * of the newest one that this user can see. */
 WKIM_API int wkim_message_last(wkim_node *n, wkim_slice login_uid, wkim_slice channel_id,
                                uint8_t channel_type, int with_message, wkim_queue *q, uint64_t tag);
 /* wkim_newest with own_seq. */
@@ -170,7 +172,8 @@ typedef struct wkim_deleted {
 WKIM_API const wkim_deleted *wkim_reply_deleted(const wkim_reply *r);
 /* Delete the messages that f names, at most 1000 (`oldest` as above): their rows are gone, their
  * numbers are not given out again.  Answers wkim_deleted.  What is on its way to a receiver is not
- * called back. */
+ * called back.  No user may do this, or delete a history, or set its limits: with a login_uid,
+ * these calls return WKIM_EDENIED. */
 WKIM_API int wkim_message_delete(wkim_node *n, const wkim_message_find *f, wkim_queue *q,
                                  uint64_t tag);
 /* Delete all messages with a number of at most through_seq (beyond the newest: all there are).

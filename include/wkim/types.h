@@ -87,8 +87,14 @@ enum wkim_flag {
     WKIM_FLAG_DUP = 8,
     /* Only in wkim_send: the send does not mark the chat as read for its sender.  It is no part of
      * a frame. */
-    WKIM_FLAG_KEEP_UNREAD = 16
+    WKIM_FLAG_KEEP_UNREAD = 16,
+    /* Only in wkim_send: the message is neither unread nor pushed.  Without it, a stored message
+     * from a user gets WKIM_FLAG_RED_DOT, unless it is a command. */
+    WKIM_FLAG_QUIET = 32
 };
+
+/* As the `enforce` of a call: it has the back-end's rights, although it names a user (access.h). */
+#define WKIM_ENFORCE_OFF 111
 
 /* Bits of the setting byte the server looks at; all others pass through. */
 enum wkim_setting { WKIM_SETTING_TOPIC = 0x08, WKIM_SETTING_STREAM = 0x02 };

@@ -42,10 +42,10 @@ typedef struct wkim_edit {
     wkim_slice request_id; /* edit, optional: a retry within eight edits gets the first result */
     uint64_t expected_version; /* edit: 0 for a message that was never edited */
     uint64_t expected_epoch;   /* with check_epoch: the content epoch */
-    uint64_t window_ms;        /* with enforce: the greatest age of the message; 0: any */
+    uint64_t window_ms;        /* for a user: the greatest age of the message; 0: any */
     uint8_t channel_type;
     uint8_t check_epoch;
-    uint8_t enforce; /* 1: login_uid must be the author; an edit is checked like a SEND */
+    uint8_t enforce; /* access.h; a user must be the author, and an edit is checked like a SEND */
     uint8_t reserved[5];
     uint64_t notify_cmd; /* 1: also store a command message, for SDKs that get no hints */
 } wkim_edit;
@@ -71,14 +71,14 @@ typedef struct wkim_react {
     uint8_t channel_type;
     uint8_t on; /* wkim_reaction_set: 1 adds, 0 removes */
     uint8_t reserved[2];
-    uint64_t enforce; /* 1: hide all that an enforced read hides */
+    uint64_t enforce; /* access.h; WKIM_ENFORCE_OFF checks only the membership */
 } wkim_react;
 /* Adds or removes a reaction of login_uid, who must be allowed to send.  Repeatable. */
 WKIM_API int wkim_reaction_set(wkim_node *n, const wkim_react *r, wkim_queue *q, uint64_t tag);
 /* Who reacted with this emoji, ordered by uid: wkim_updates with `uids` and `more`. */
 WKIM_API int wkim_reaction_users(wkim_node *n, const wkim_react *r, wkim_queue *q, uint64_t tag);
 /* wkim_updates with the `reactions` of the messages from first_seq to last_seq, for a page of
- * history.  Like wkim_message_sync, it does not check membership. */
+ * history.  With a login_uid, only of the messages that this user may read. */
 WKIM_API int wkim_reaction_counts(wkim_node *n, wkim_slice login_uid, wkim_slice channel_id,
                                   uint8_t channel_type, uint64_t first_seq, uint64_t last_seq,
                                   wkim_queue *q, uint64_t tag);
@@ -123,7 +123,7 @@ typedef struct wkim_updates_query {
     uint8_t channel_type;
     uint8_t include; /* WKIM_INCLUDE_* */
     uint8_t reserved[2];
-    uint64_t enforce; /* 1: hide all that an enforced read hides */
+    uint64_t enforce; /* access.h; WKIM_ENFORCE_OFF checks only the membership */
 } wkim_updates_query;
 /* What changed since the cursor, for a member: the current messages (wkim_reply_message) and
  * wkim_updates. */

@@ -157,6 +157,7 @@ static int verify_ask_message(void *user, size_t i, wkim_queue *queue)
                                      .login_uid = viewer,
                                      .channel_id = verify_name(c, viewer),
                                      .channel_type = c->type,
+                                     .enforce = WKIM_ENFORCE_OFF, /* ft_check_access has run */
                                      .seqs = &p->hits[i].seq,
                                      .n_seqs = 1 };
 

@@ -183,7 +183,6 @@ struct wk_http {
     _Atomic int64_t memory;       /* bytes of requests under way, beside their bodies */
     _Atomic uint64_t bytes_in, bytes_out; /* bodies */
     _Atomic uint64_t failed_sends;
-    _Atomic int64_t ignored_type_minute; /* of the last warning about a batch's channel_type */
     struct wk_http_sends sends[WK_HTTP_SEND_CELLS];
     struct wk_http_cpu cpu;
     _Atomic uint64_t epoch;       /* the content epoch, api/epoch.c */

@@ -1,5 +1,6 @@
 /* The quota class of a uid, a SEND and a channel, and the permissions that visitors lack. */
 #include "im/internal.h"
+#include "im/client.h"
 
 uint32_t im_uid_classes(const struct im *im)
 {

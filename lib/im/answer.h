@@ -17,7 +17,8 @@ enum im_conv_move {
     IM_CONV_SET = 2,
     IM_CONV_HIDE = 3,
     IM_CONV_SHOW = 4, /* the row comes to exist, or is visible again */
-    IM_CONV_DROP = 5  /* the row goes */
+    IM_CONV_DROP = 5, /* the row goes */
+    IM_CONV_BIND = 6  /* from level 9: as SHOW, for commands that need no membership */
 };
 
 #define IM_CONV_ERASE_FIELDS(X) X(uid, uid) X(key, key) X(u64, now_ms)

@@ -13,6 +13,7 @@ enum im_refusal im_client_may(struct im *im, uint32_t shard, const struct wk_rec
 bool im_client_is_typing(const struct im *im, const struct wk_record *r);
 /* Has a data source name the system accounts before im_client_may needs them.  @shard */
 void im_client_expect(struct im *im, uint32_t shard);
-/* Whose personal lists a message must pass, with IM_SEND_PEER; empty: nobody's.  Any thread */
-wkim_slice im_client_addressee(const struct im *im, const wkim_channel_id *id, wkim_slice from);
+/* Whose personal lists a message must pass, with IM_SEND_PEER: the other person whom the id names,
+ * who is a peer or the customer.  Empty: there is none.  Any thread */
+wkim_slice im_addressee(const wkim_channel_id *id, wkim_slice from);
 #endif

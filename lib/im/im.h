@@ -118,6 +118,8 @@ struct im_client_rules {
     bool read_history;  /* clientApi.addr: users can make enforced reads themselves */
     bool self_service;  /* clientApi.selfService: typing and mentions have limits */
     bool admins_mute;   /* clients.adminsModerate */
+    bool deny_mutes;    /* the dialect wukongim2: members on the deny list still read and receive */
+    bool public_info;   /* the dialect wukongim2: anybody may read an info channel */
     uint64_t live_copies_per_s; /* limits.roomCopiesPerSecond */
     bool types[UINT8_MAX + 1];
 };

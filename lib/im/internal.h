@@ -464,8 +464,6 @@ bool im_open_to_users(const struct im *im, uint8_t type);
 /* Whether the stored flag disband holds.  In a type that is open to users, it does not. */
 bool im_is_deleted(const struct im *im, uint8_t type, const struct wk_row_channel *row);
 bool im_type_is_offered(const struct im *im, uint8_t type); /* by clients.channelTypes */
-/* The other person whom the id names: a peer, or the customer.  Empty: there is none. */
-wkim_slice im_addressee(const wkim_channel_id *id, wkim_slice from);
 /* A row that the shard's thread has read, which keeps all its slots waiting. */
 static inline void im_count_read(struct im_slot *is, size_t bytes)
 {

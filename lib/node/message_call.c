@@ -201,6 +201,13 @@ static int message_check_frame(const struct wkim_node *n, const struct wk_record
                      r->payload.n, fits);
 }
 
+/* Whether it counts as unread and is pushed, although its sender has not asked for that. */
+static bool message_is_news(const struct wkim_node *n, wkim_slice from, uint8_t flags)
+{
+    return !(flags & (WKIM_FLAG_QUIET | WKIM_FLAG_NO_PERSIST | WKIM_FLAG_SYNC_ONCE)) &&
+           !n->set.quiet_sends && !wk_slice_eq(from, WK_LIT(WKIM_SYSTEM_UID));
+}
+
 int wk_message_call(struct wk_api_call **out, struct wkim_node *n, wkim_send s, wkim_queue *q,
                     uint64_t tag)
 {
@@ -219,6 +226,8 @@ int wk_message_call(struct wk_api_call **out, struct wkim_node *n, wkim_send s, 
     message_stored_channel(n, &s, from, &sid, &type);
     if (s.n_subscribers)
         rc = message_put_receivers(&s, &uids);
+    if (message_is_news(n, from, s.flags))
+        s.flags |= WKIM_FLAG_RED_DOT;
     struct wk_record r = { .flags = s.flags & (WKIM_FLAG_NO_PERSIST | WKIM_FLAG_RED_DOT |
                                                WKIM_FLAG_SYNC_ONCE),
                            .setting = s.setting,

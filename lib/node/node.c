@@ -93,6 +93,7 @@ static void node_read_settings(struct wkim_node *n, const wkim_config *cfg)
     s->retry_on = node_number(cfg, "messageRetry.on");
     s->named_system_sender = node_number(cfg, "proto.namedSystemSender");
     s->easy_sdk = wk_compat(cfg, WK_COMPAT_EASY_SDK);
+    s->quiet_sends = wk_preset(cfg, WK_PRESET_WUKONGIM2);
     s->fence_ms = node_number(cfg, "cluster.fenceTimeout");
     s->connections_max = node_number(cfg, "limits.maxConnections");
     wk_quota_configure(s->quotas, cfg);
@@ -317,8 +318,6 @@ static uint64_t node_limit_of(const wkim_config *cfg, const char *key)
 
 static uint8_t node_history(const wkim_config *cfg)
 {
-    if (!wkim_config_is_set(cfg, "channel.history") && !wk_compat(cfg, WK_COMPAT_JOINED_HISTORY))
-        return WK_HISTORY_UNSET;
     return strcmp(wkim_config_get(cfg, "channel.history"), "all") == 0 ? WK_HISTORY_ALL
                                                                        : WK_HISTORY_JOINED;
 }
@@ -353,7 +352,11 @@ static struct im_retention node_retention_of(const wkim_config *cfg)
 static struct im_client_rules node_client_rules(const wkim_config *cfg)
 {
     const size_t n = wkim_config_list(cfg, "clients.channelTypes", 0, NULL);
+    const bool is_version2 =
+        wk_preset(cfg, WK_PRESET_WUKONGIM2) && !wk_preset(cfg, WK_PRESET_WUKONGIM3);
     struct im_client_rules rules = { .listed = n > 0,
+                                     .deny_mutes = is_version2,
+                                     .public_info = is_version2,
                                      .read_history = *wkim_config_get(cfg, "clientApi.addr"),
                                      .self_service = wkim_config_int(cfg, "clientApi.selfService"),
                                      .admins_mute = wkim_config_int(cfg, "clients.adminsModerate"),

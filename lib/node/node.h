@@ -231,6 +231,7 @@ struct wk_node_settings {
     bool retry_on;                 /* messageRetry.on */
     bool named_system_sender;      /* proto.namedSystemSender */
     bool easy_sdk;                 /* the switch easySdk */
+    bool quiet_sends;              /* a back-end's message has a red dot only if it asks for one */
     uint64_t fence_ms;             /* 0: never */
     uint64_t connections_max;
     uint64_t client_memory;        /* of each shard */

@@ -34,7 +34,7 @@ void plugin_send_message(struct plugin_request *r, uint8_t setting,
 
     if (in->header)
         send.flags = (uint8_t)((in->header->no_persist ? WKIM_FLAG_NO_PERSIST : 0) |
-                               (in->header->red_dot ? WKIM_FLAG_RED_DOT : 0) |
+                               (in->header->red_dot ? WKIM_FLAG_RED_DOT : WKIM_FLAG_QUIET) |
                                (in->header->sync_once ? WKIM_FLAG_SYNC_ONCE : 0));
     if (!send.payload.n)
         plugin_request_fail(r, "payload is empty");

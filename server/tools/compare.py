@@ -177,7 +177,8 @@ class Server:
         return {channel_of(row): {**row, "last_msg_seq": (row["last_message"] or {}).get("message_seq", 0)} for row in rows}
 
     def history(self, uid: str, channel: Channel, start: int, limit: int, patient: bool) -> Iterator[Row]:
-        request = {"login_uid": uid, "channel_id": channel[0], "channel_type": channel[1], "limit": limit}
+        request = {"login_uid": uid, "channel_id": channel[0], "channel_type": channel[1], "limit": limit,
+                   "enforce": False}
         request |= {"pull_mode": 1, "event_summary_mode": "full"}
         while True:
             page = self.call("/channel/messagesync", {**request, "start_message_seq": start}, patient)

@@ -37,7 +37,7 @@ class Chat:
 
     @property
     def address(self) -> Json:
-        return {"login_uid": self.uid, "channel_id": self.name, "channel_type": self.kind}
+        return {"login_uid": self.uid, "enforce": False, "channel_id": self.name, "channel_type": self.kind}
 
 
 @dataclasses.dataclass

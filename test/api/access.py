@@ -27,14 +27,17 @@ STATES = {
     "group muted": State(ALL, False, False),
     "group banned": State(ALL, False, False),
     "group disbanded": State(NOTHING, False, False),
-    "stranger in an info channel": State(ALL, False, False),
+    "subscriber of an info channel": State(ALL, False, False),
+    "stranger in an info channel": State(NOTHING, False, False),
+    "stranger in an open info channel": State(ALL, False, False),
     "denied in an info channel": State(NOTHING, False, False),
     "peer": State(ALL, True, True),
     "blocked peer": State(ALL, False, False),
 }
-# While clients.channelTypes is empty, everybody may write to an info channel.
-WITH_ANY_TYPE = {**STATES, "stranger in an info channel": State(ALL, True, True),
-                 "denied in an info channel": State(NOTHING, True, False)}
+# While clients.channelTypes is empty, everybody who is not denied may write to an info channel.
+WITH_ANY_TYPE = {**STATES, "subscriber of an info channel": State(ALL, True, True),
+                 "stranger in an info channel": State(NOTHING, True, False),
+                 "stranger in an open info channel": State(ALL, True, True)}
 
 
 def text(words):
@@ -59,12 +62,12 @@ def data_source(test):
 
 class Reader(User):
     def read(self, path, pick, **body):
-        """What `pick` takes from an enforced read; nothing if it is refused."""
+        """What `pick` takes from a read with default arguments; nothing if it is refused."""
         if path.endswith("?"):
-            query = urllib.parse.urlencode({**self.channel, **body, "login_uid": self.uid, "enforce": "true"})
+            query = urllib.parse.urlencode({**self.channel, **body, "login_uid": self.uid})
             status, answer = self.server.call("GET", path + query)
         else:
-            status, answer = self.post(path, uid=self.uid, enforce=True, **body)
+            status, answer = self.post(path, uid=self.uid, enforce=None, **body)
         if status == 200:
             return pick(answer)
         assert (status, answer.get("code")) in ((403, "channel_not_accessible"), (404, "message_not_found")), answer
@@ -88,7 +91,7 @@ class Scene(Reader):
         kind = 1 if "peer" in state else 6 if "info" in state else 2
         super().__init__(server, "u-" + name, channel_id="c-" + name, channel_type=kind)
         self.lists, self.large = lists, large
-        self.ok("/channel/info", history="joined", large=large)
+        self.ok("/channel/info", history="joined", large=large, **({"open": 1} if "open" in state else {}))
         self.set_list("Subscribers", not state.startswith(("stranger", "joined")))
         self.ids = [self.say(1)]
         if state == "rejoined":

@@ -104,9 +104,9 @@ class Budgets:
         [retry_s] = eve.headers.get_all("Retry-After")
         self.assertAlmostEqual(int(retry_s), 86400 * 2 / 10, delta=600)
         self.assertIn(f"files.bytesPerDay: try again in {retry_s} s".encode(), eve.raw)
-        self.assertEqual(self.server.post("/file/upload", {**upload, "login_uid": "eve", "enforce": True})[0], 429)
+        self.assertEqual(self.server.post("/file/upload", {**upload, "login_uid": "eve"})[0], 429)
         self.assertEqual(self.refused("upload_bytes"), 24)
-        self.ok("/file/upload", login_uid="eve", **upload)
+        self.ok("/file/upload", login_uid="eve", enforce=False, **upload)
         eve.ok("/file/upload", **{**upload, "size": MIB})
         Caller(self.server, "ann").ok("/file/upload", **upload)
 

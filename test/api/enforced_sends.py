@@ -120,5 +120,5 @@ class EnforcedSends:
                     forbid(uid, to)
                     self.assertEqual([repeat(server, way, uid, to, *message) for message in (("n1", TEXT), ("n2", TEXT), ("n1", "x"))],
                                      [first, (reason,), (reason,)])
-                    stored = ok(server, "/channel/messagesync", login_uid=uid, **named(to))["messages"]
+                    stored = ok(server, "/channel/messagesync", login_uid=uid, enforce=False, **named(to))["messages"]
                     self.assertEqual([m["message_seq"] for m in stored if m["from_uid"] == uid], [first[2]])

@@ -159,7 +159,7 @@ class Way:
     have on their connection has socket() instead of a route on the client API."""
 
     route = ""
-    entries: tuple[str, ...] = ("client API", "enforced HTTP", "library")
+    entries: tuple[str, ...] = ("client API", "HTTP API", "library")
     sends = False   # a refusal has a reason, not a code
     admin = False   # only an admin has this way
     alone = False   # it would disturb the other ways of a scene
@@ -187,7 +187,7 @@ class Way:
 
 
 class Send(Way):
-    route, entries, sends, flags = "/message/send", ("socket", "enforced HTTP", "library"), True, 0
+    route, entries, sends, flags = "/message/send", ("socket", "HTTP API", "library"), True, 0
     topic = ""
 
     def number(self, text: str) -> str:
@@ -216,7 +216,7 @@ class Reply(Send):
 
 
 class Batch(Way):
-    route, entries, sends = "/message/sendbatch", ("enforced HTTP",), True
+    route, entries, sends = "/message/sendbatch", ("HTTP API",), True
 
     def request(self, text: str) -> dict[str, Any]:
         return {"from_uid": self.s.user, "subscribers": [self.s.witness], "payload": b64(self.payload(text))}
@@ -252,7 +252,7 @@ class Edit(OnMessage):
                 "expected_content_epoch": "0", "request_id": text[:20], "payload": b64(self.payload(text))}
 
     def library(self, node: Any, text: str) -> None:
-        self.updates(node).edit(self.message, self.payload(text).encode(), version=self.done, enforce=True)
+        self.updates(node).edit(self.message, self.payload(text).encode(), version=self.done)
 
 
 class Delta(OnMessage):
@@ -290,7 +290,7 @@ class Words(OnMessage):
         return {**self.s.channel, "message_id": str(self.message), "emoji": text, "on": True}
 
     def library(self, node: Any, text: str) -> None:
-        self.updates(node).react(self.message, text, enforce=True)
+        self.updates(node).react(self.message, text)
 
 
 class Like(Words):

@@ -71,7 +71,7 @@ class Access(srv.Running, unittest.TestCase):
         self.assertEqual([seqs(c.get("recents")) for c in found], [[]] * 20 + [[2]] * 20)
 
     def test_the_history_of_the_channel_overrides_that_of_the_node(self):
-        for node, default in ({}, (ALL, [3])), ({"history": "all"}, (ALL, ALL)), ({"history": "joined"}, ([3], [3])):
+        for node, default in ({}, (ALL, ALL)), ({"history": "all"}, (ALL, ALL)), ({"history": "joined"}, ([3], [3])):
             self.start(channel=node)
             self.join_late()
             for history, expected in [("", default), ("all", (ALL, ALL)), ("joined", ([3], [3])), ("", ([3], [3])),

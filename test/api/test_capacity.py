@@ -97,7 +97,7 @@ class Capacity(Case):
         return f"127.0.0.1:{proxy.server_address[1]}"
 
     def history(self, node, channel, uid):
-        return node.post("/channel/messagesync", {"channel_id": channel, "channel_type": 2, "login_uid": uid})[1].get("messages")
+        return node.post("/channel/messagesync", {"channel_id": channel, "channel_type": 2, "login_uid": uid, "enforce": False})[1].get("messages")
 
     def test_it_measures_and_removes_only_its_own_data(self):
         node = self.serve(OPTIONS, token=TOKEN)

@@ -262,7 +262,7 @@ class Cached(srv.Running, unittest.TestCase):
         for _ in range(3):
             self.loud()
             for _ in range(20):
-                self.ann.send("quiet")
+                self.ann.send("quiet", red_dot=0)
         self.assertEqual(self.counts(), [63] * 6)
         self.assertEqual(self.server.stop(), 0)
         del self.server.options["conversation"]
@@ -270,11 +270,11 @@ class Cached(srv.Running, unittest.TestCase):
         self.server.start()
         self.assertEqual(self.counts(), [3] * 6)
         for change, unread in [
-            (lambda: self.ann.send("quiet"), 3),
+            (lambda: self.ann.send("quiet", red_dot=0), 3),
             (self.loud, 4),
             (lambda: self.ann.ok("/message/delete", message_seqs=[2, 22]), 3),
             (lambda: self.bob.ok(READ, message_seq=5), 2),
-            (lambda: self.ann.send("quiet", expire=1), 2),
+            (lambda: self.ann.send("quiet", red_dot=0, expire=1), 2),
             (lambda: srv.wait_for(lambda: self.ann.history(limit=1)[0]["message_seq"] == 65), 2),
             (lambda: self.bob.ok("/conversations/setUnread", unread=3), 3),
             (lambda: self.bob.send("quiet"), 0),

@@ -95,7 +95,7 @@ class Damage(unittest.TestCase, srv.Running):
 
     def stored(self, server, channel):
         status, got = server.post("/channel/messagesync", {
-            "login_uid": "u", "channel_id": channel, "channel_type": 2, "start_message_seq": 0,
+            "login_uid": "u", "enforce": False, "channel_id": channel, "channel_type": 2, "start_message_seq": 0,
             "end_message_seq": 0, "limit": 1, "pull_mode": 0})
         self.assertEqual(status, 200, got)
         return got["messages"][-1]["message_seq"] if got["messages"] else 0

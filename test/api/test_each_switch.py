@@ -55,7 +55,7 @@ class Switches(Node):
         self.check("checkedSends", lambda: self.node.post("/message/send", body)[0] == 200, True, False)
 
     def test_checked_reads(self) -> None:
-        self.check("checkedReads", lambda: self.node.post("/channel/messagesync", {**ROOM, "login_uid": "eve"})[0], 200, 400)
+        self.check("checkedReads", lambda: self.node.post("/channel/messagesync", {**ROOM, "login_uid": "eve"})[0], 403, 400)
 
     def test_peer_channel_ids(self) -> None:
         def id_in_the_history() -> Any:

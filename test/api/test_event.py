@@ -77,7 +77,7 @@ class Events(srv.Running, unittest.TestCase):
             self.assertEqual(eve.say("g", 6, "%d" % i, number="m1", setting=2)["reasonCode"], 1)
         server.post("/message/send", {**hall, "from_uid": "ann", "is_stream": 1, "client_msg_no": "m1", "payload": "eA=="})
         self.delta(server, "e1", "x" * 100000, **hall)
-        page = server.post("/channel/messagesync", {**hall, "login_uid": "ann", "limit": 100})[1]["messages"]
+        page = server.post("/channel/messagesync", {**hall, "login_uid": "ann", "enforce": False, "limit": 100})[1]["messages"]
         shown = [m["from_uid"] for m in page if "event_meta" in m]
         self.assertEqual((len(page), shown[-1]), (51, "ann"))
         self.assertLess(len(shown), 25)     # 1 MiB from the store, if it is saved by then, and 1 MiB from memory

@@ -146,7 +146,7 @@ class Protocol(unittest.TestCase):
                 ("/channel/whitelist_remove_all", {**channel, "uids": "q", "subscribers": 1}),
                 ("/channel/delete", {**channel, "subscribers": 5, "ban": "q", "uids": {}}),
                 ("/message/sendbatch", {"from_uid": "hp1", "subscribers": ["hp2"], "payload": "eA==",
-                                        "channel_id": 5, "channel_type": "x", "is_stream": [], "wait": "x"}),
+                                        "channel_id": 5, "is_stream": [], "wait": "x"}),
                 ("/message/sync", {"uid": "hp1", "last_message_seq": "x", "channel_id": 1}),
                 ("/message/syncack", {"uid": "hp1", "last_message_seq": 1, "limit": "x", "message_seq": "x"}),
                 ("/conversation/channels", {"uid": "hp1", "channel_id": 1, "unread": "x"}),
@@ -184,7 +184,7 @@ class Protocol(unittest.TestCase):
 
         def sync(**more):
             status, _, body = call("POST", "/channel/messagesync", {
-                "login_uid": "hp1", "channel_id": "hpv", "channel_type": 2, "limit": 9, **more})
+                "login_uid": "hp1", "enforce": False, "channel_id": "hpv", "channel_type": 2, "limit": 9, **more})
             answer = json.loads(body)
             return status, [m["message_seq"] for m in answer["messages"]], answer["start_message_seq"], answer["end_message_seq"]
         self.assertEqual(sync(start_message_seq=2, end_message_seq=top, pull_mode=1), (200, [2, 3], 2, top))
@@ -276,7 +276,7 @@ class Protocol(unittest.TestCase):
     def test_a_channel_of_type_0_is_read_as_it_is_written(self):
         self.assertEqual(call("POST", "/message/send", send_body(channel_id="hp0", channel_type=0))[0], 200)
         for body in ({"login_uid": "hp1", "channel_id": "hp0", "channel_type": 0}, {"login_uid": "x", "channel_id": "hp0"}):
-            answer = json.loads(call("POST", "/channel/messagesync", body)[2])
+            answer = json.loads(call("POST", "/channel/messagesync", {**body, "enforce": False})[2])
             self.assertEqual([m["message_seq"] for m in answer["messages"]], [1])
 
     def test_sending_answers_ids_and_sequence(self):

@@ -32,7 +32,7 @@ class Lengths(srv.Running, unittest.TestCase):
                 ("/message/event", {"client_msg_no": "n" * 4096, "event_id": "e", "event_type": "stream.close",
                                     "event_key": "k" * 4096, "payload": {}}),
                 ("/message/cmd/bind", {"uid": "u1"}),
-                ("/conversations/clearUnread", {"uid": "u1"}), ("/conversations/delete", {"uid": "u1"}),
+                ("/conversations/clearUnread", {"uid": "u1", "enforce": False}), ("/conversations/delete", {"uid": "u1"}),
                 ("/messages/retention", {"through_seq": 1}), ("/channel/delete", {})):
             status, answer = server.post(path, dict(one, **more))
             long = len(name.removesuffix(SUFFIX)) > CHANNEL_MAX or "u" * (USER_MAX + 1) in str(more)
@@ -186,7 +186,7 @@ class Names(srv.Running, unittest.TestCase):
             self.assertEqual(server.post("/message/send", dict(send, header={"sync_once": 1}))[0], 200)
         for name, login, last in (("u2", "u1", 1), ("u1@u2", "", 1), ("u2@u1", "", 1), ("u2@u1" + SUFFIX, "", 2),
                                   ("u1@u2" + SUFFIX, "", 2), ("u1" + SUFFIX, "u2", 2)):
-            status, answer = server.call("GET", "/channel/max_message_seq?channel_type=1&channel_id=%s&login_uid=%s"
+            status, answer = server.call("GET", "/channel/max_message_seq?channel_type=1&channel_id=%s&login_uid=%s&enforce=false"
                                          % (name, login))
             self.assertEqual((status, answer), (200, {"message_seq": last}), name)
 
@@ -209,7 +209,8 @@ class Names(srv.Running, unittest.TestCase):
         send = {"from_uid": "u1", "channel_id": "u2", "channel_type": PERSON, "payload": "eA=="}
         self.assertEqual(server.post("/message/send", send)[0], 200)
         body = {"uid": "eve", "channel_id": "u2@u1", "channel_type": PERSON}
-        self.assertEqual(server.post("/conversations/activate", body)[0], 400)
+        self.assertEqual(server.post("/conversations/activate", body)[0], 403)
+        self.assertEqual(server.post("/conversations/activate", {**body, "enforce": False})[0], 400)
         self.assertEqual(server.post("/conversation/sync", {"uid": "eve", "msg_count": 5}), (200, []))
 
 

@@ -349,7 +349,7 @@ class Conflicts(Staged):
             first = {"message_id": self.page("anna", group)[0]["message_idstr"]} if "login_uid" in body else {}
             if "expected_version" in body:
                 first["expected_content_epoch"] = self.epoch(group)
-            self.ok(path, channel_id=group, channel_type=2, **first, **body)
+            self.ok(path, channel_id=group, channel_type=2, enforce=False, **first, **body)
         read = {"channel_id": "read", "channel_type": 2}
         self.ok("/conversations/settings", uid="ben", **read, pinned=True, extra="mine")
         self.ok("/message/pin", login_uid="anna", **read, message_id=self.page("anna", "read")[1]["message_idstr"], on=True)
@@ -387,9 +387,9 @@ class Conflicts(Staged):
         self.node.start()
         self.assertEqual(self.history("anna", "emptied"), [])
         self.ok("/channel/delete", channel_id="purged", channel_type=2, purge=1)
-        self.ok("/messages/retention", login_uid="anna", channel_id="emptied", channel_type=2, through_seq=1)
+        self.ok("/messages/retention", channel_id="emptied", channel_type=2, through_seq=1)
         self.ok("/message/send", from_uid="ben", channel_id="anna", channel_type=1, payload="dHJpYWw=")
-        self.ok("/messages/retention", login_uid="ben", channel_id="anna", channel_type=1, through_seq=2)
+        self.ok("/messages/retention", channel_id="anna@ben", channel_type=1, through_seq=2)
         self.ok("/channel", channel_id="created", channel_type=2, history="joined")
         self.ok("/channel/subscriber_add", channel_id="created", channel_type=2, subscribers=["anna"])
         self.assertEqual(self.node.stop(), 0)

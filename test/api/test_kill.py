@@ -231,7 +231,7 @@ class Kill(srv.Running, unittest.TestCase):
         known, fresh = self.known.setdefault(key, []), []
         while True:
             page = self.post("/channel/messagesync", {
-                "login_uid": viewer, "channel_id": channel, "channel_type": kind, "limit": 1000,
+                "login_uid": viewer, "enforce": False, "channel_id": channel, "channel_type": kind, "limit": 1000,
                 "start_message_seq": len(known) + 1, "end_message_seq": 0, "pull_mode": 1})["messages"]
             for m in page:
                 known.append(m["client_msg_no"])

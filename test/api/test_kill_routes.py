@@ -110,7 +110,7 @@ class Calls:
                                          "payload": b64(n), **more})["data"]
 
     def history(self, channel, kind=2, uid="boss"):
-        return self.ok("/channel/messagesync", {"login_uid": uid, "channel_id": channel, "channel_type": kind,
+        return self.ok("/channel/messagesync", {"login_uid": uid, "enforce": False, "channel_id": channel, "channel_type": kind,
                                                 "limit": 100})["messages"]
 
     def conversation(self, uid, channel):

@@ -256,7 +256,7 @@ class Limits(Limited, unittest.TestCase):
 
             def check():
                 message = self.ok(server, "/channel/messagesync", {
-                    "login_uid": "ann", "channel_id": "g", "channel_type": 2, "limit": 1})["messages"][0]
+                    "login_uid": "ann", "enforce": False, "channel_id": "g", "channel_type": 2, "limit": 1})["messages"][0]
                 lane = message["event_meta"]["events"][0]
                 self.assertEqual((lane["status"], message["event_meta"]["state"]), (status, "abandoned" if timeout else "open"))
                 self.assertEqual(base64.b64decode(message["stream_data"]), b"hel")

@@ -251,7 +251,7 @@ class MoreApi(srv.Running, unittest.TestCase):
         done = self.say(server, "g", "second", wait=1, setting=8, topic="t1", no_persist=0)["data"]
         self.assertEqual(done["reason"], 1)
         self.assertGreaterEqual(done["message_seq"], 1)
-        found = self.ok(server, "/messages", {"login_uid": "u", "channel_id": "g", "channel_type": 2,
+        found = self.ok(server, "/messages", {"channel_id": "g", "channel_type": 2,
                                              "message_ids": [done["message_id"]]})["messages"]
         self.assertEqual([(m["topic"], m["setting"], m["message_seq"]) for m in found],
                          [("t1", 8, done["message_seq"])])

@@ -194,7 +194,7 @@ class OneNode(People, srv.Running, unittest.TestCase):
         private = self.ann.ok("/file/upload", **ROOM, size=1, content_type="image/png")["file_id"]
         avatar = self.ann.ok("/file/upload", **PICTURE)["file_id"]
         self.assertEqual(self.ann.refusal("/file/upload", **PICTURE), (429, "budget_exceeded"))
-        self.ok("/file/upload", login_uid="ann", **PICTURE)
+        self.ok("/file/upload", login_uid="ann", enforce=False, **PICTURE)
         self.assertEqual(self.server.post("/file/upload", {"uid": "ann", **PICTURE, "size": 11 << 20})[0], 413)
         self.ann.ok("/profile/set", avatar=avatar)
         for flag in True, None:
@@ -234,7 +234,7 @@ class OneNode(People, srv.Running, unittest.TestCase):
                 self.ann.ok("/message/report", **ROOM, message_id=message)
                 if uid == "eve":
                     self.bob.ok("/message/report", **ROOM, message_id=message)
-                self.ok("/message/revoke", **ROOM, login_uid=uid, message_id=message)
+                self.ok("/message/revoke", **ROOM, login_uid=uid, message_id=message, enforce=False)
             srv.wait_for(lambda: self.hooked(accepted=False))
             if tries == 1:
                 srv.wait_for(lambda m=manager: sum(m.column("items", "webhooks/dead")) == 3)

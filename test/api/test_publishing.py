@@ -101,8 +101,9 @@ class Scene:
         assert self.watcher.ping()
         channel = {**self.channel, "channel_id": self.user} if self.kind == "direct" else self.channel
         return readable([self.watcher.kept,
-                         self.call("/channel/messagesync", **channel, login_uid=self.witness, limit=100, include=["reactions"]),
-                         self.call("/conversation/list", uid=self.witness, include_profiles=True),
+                         self.call("/channel/messagesync", **channel, login_uid=self.witness, limit=100, include=["reactions"],
+                                   enforce=False),
+                         self.call("/conversation/list", uid=self.witness, include_profiles=True, enforce=False),
                          self.call("/profiles", uids=[self.user], channels=[self.channel] if self.kind != "direct" else [])])
 
     def close(self) -> None:
@@ -167,8 +168,8 @@ class Table(Servers):
     def by_client_api(self, s: Scene, way: Way, text: str) -> Any:
         return self.of_answer(s, way, *s.caller.call(way.route, way.request(text)))
 
-    def by_enforced_http(self, s: Scene, way: Way, text: str) -> Any:
-        return self.of_answer(s, way, *self.server.post(way.route, {**way.request(text), "login_uid": s.user, "enforce": True}))
+    def by_http_api(self, s: Scene, way: Way, text: str) -> Any:
+        return self.of_answer(s, way, *self.server.post(way.route, {**way.request(text), "login_uid": s.user}))
 
     def by_library(self, s: Scene, way: Way, text: str) -> Any:
         wkim = binding()
@@ -182,7 +183,7 @@ class Table(Servers):
             return error.refusal or ("channel_not_accessible" if isinstance(error, wkim.Refused) else error)
         return PUBLISHED
 
-    ENTRIES = {"socket": by_socket, "client API": by_client_api, "enforced HTTP": by_enforced_http, "library": by_library}
+    ENTRIES = {"socket": by_socket, "client API": by_client_api, "HTTP API": by_http_api, "library": by_library}
 
     def expected(self, rule: Rule, way: Way, entry: str, cell: str) -> Any:
         if cell == ".":
@@ -327,7 +328,7 @@ class Rooms(Servers):
         self.assertEqual(self.say(long), 11)
         with wkim.sync.RemoteNode(self.server.base, token="manager") as node:
             for call in (lambda: node.send(payload=long, **self.s.channel, from_uid=self.s.user, enforce=True),
-                         lambda: node.updates(**self.s.channel, login_uid=self.s.user).edit(int(own), long, enforce=True)):
+                         lambda: node.updates(**self.s.channel, login_uid=self.s.user).edit(int(own), long)):
                 with self.assertRaisesRegex(wkim.Refused, "too long for limits.roomCopiesPerSecond") as refused:
                     call()
                 self.assertEqual(refused.exception.outcome(), wkim.Outcome.REFUSED)

@@ -115,7 +115,7 @@ class Push(srv.Running, unittest.TestCase):
         ann.ok("/conversations/settings", uid="muted", mute_until=-1)
         ann.ok("/channel/blacklist_add", uids=["denied"])
         ann.ok("/channel/info", channel_id="banned", channel_type=1, ban=1)
-        for header in {}, {"red_dot": 1, "no_persist": 1}, {"red_dot": 1, "sync_once": 1}:
+        for header in {"red_dot": 0}, {"red_dot": 1, "no_persist": 1}, {"red_dot": 1, "sync_once": 1}:
             ann.send("quiet", header=header)
         ann.ok("/channel", channel_type=9, subscribers=["away"])
         ann.send("live", channel_type=9, header={"red_dot": 1})

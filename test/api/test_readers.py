@@ -225,7 +225,9 @@ class MobileSdks(Case):
 
     def test_a_channel_that_needs_no_conversation_is_not_removed(self):
         self.start()
-        User(self.server, "ann", channel_id="news", channel_type=6).send(text("for all"))
+        news = User(self.server, "ann", channel_id="news", channel_type=6)
+        news.ok("/channel", open=1)
+        news.send(text("for all"))
         self.assertEqual(self.synced(version_now(), "news:6:1|draft:1:0|____system:1:4"), {})
 
     def test_edits_and_recalls_have_a_message_extra(self):

@@ -61,18 +61,15 @@ class Requests(srv.Running, unittest.TestCase):
             self.refused(f".{field} of", "/message/send", message("added", **{field: {"receipt": 1}}))
         self.assertEqual(self.stored("added"), [])
 
-    def test_a_batch_warns_of_the_channel_type_that_it_ignores(self):
+    def test_a_batch_refuses_another_channel_type(self):
         server = self.serve()
         batch = {"from_uid": "ann", "subscribers": ["team"], "payload": "aGk="}
         for harmless in {}, {"channel_type": 1}, {"channel_type": 0}, {"channel_type": None}:
             self.assertEqual(server.post("/message/sendbatch", {**batch, **harmless})[0], 200)
-        self.assertEqual(server.stop(), 0)
-        self.assertNotIn("field_ignored", server.tail(200))
-        server.start()
-        for _ in range(10):
-            self.assertEqual(server.post("/message/sendbatch", {**batch, "channel_type": 2})[0], 200)
-        self.assertEqual(server.stop(), 0)
-        self.assertIn((server.root / "logs/warn.log").read_text().count("field_ignored"), (1, 2))  # a minute may end
+        for other in {"channel_type": 2}, {"Channel_Type": 2}, {"channel_type": "2"}:
+            self.assertEqual(server.post("/message/sendbatch", {**batch, **other})[0], 400)
+        page = server.post("/channel/messagesync", {"login_uid": "team", "channel_id": "ann", "channel_type": 1})[1]
+        self.assertEqual(len(page["messages"]), 4)
 
     def test_an_error_names_its_field(self):
         self.refused(".header of", "/message/send", message("x", header=[]))
@@ -106,7 +103,7 @@ class Requests(srv.Running, unittest.TestCase):
     def test_set_unread_counts_visible_messages_only(self):
         for expire in (0, 0, 1, 0, 0, 1, 1):
             self.ok("/message/send", message("marks", expire=expire))
-        self.ok("/message/delete", {"login_uid": "marks", "channel_id": "ann", "channel_type": 1, "message_seqs": [5]})
+        self.ok("/message/delete", {"channel_id": "marks@ann", "channel_type": 1, "message_seqs": [5]})
         self.expect_unread("marks", 3)
         for wanted, unread in (1, 1), (2, 2), (9, 3):
             self.ok("/conversations/setUnread", {"uid": "marks", "channel_id": "ann", "channel_type": 1, "unread": wanted})

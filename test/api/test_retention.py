@@ -13,7 +13,7 @@ import server as srv
 import wkproto
 
 G = {"channel_id": "g", "channel_type": 2}
-P = {"channel_id": "bob", "channel_type": 1, "login_uid": "ann"}
+P = {"channel_id": "bob", "channel_type": 1, "login_uid": "ann", "enforce": False}
 
 
 def text(value):
@@ -40,7 +40,7 @@ class Retention(srv.Running, unittest.TestCase):
         return out
 
     def seqs(self, server, channel=None, **more):
-        body = {"login_uid": "bob", "limit": 100, **(channel or G), **more}
+        body = {"login_uid": "bob", "enforce": False, "limit": 100, **(channel or G), **more}
         answer = self.ok(server, "/channel/messagesync", body)
         return [m["message_seq"] for m in answer["messages"]], answer["more"]
 
@@ -249,7 +249,7 @@ class Retention(srv.Running, unittest.TestCase):
             status, answer = server.post(path, {**G, **body})
             self.assertEqual((status, answer["msg"], answer["status"]), (400, msg, 400), path)
         self.assertEqual(server.call("GET", "/channel/retention")[1]["msg"], "channel_id不能为空！")
-        long = {"channel_id": "x" * 3000, "login_uid": "y" * 3000, "channel_type": 1}
+        long = {"channel_id": "x" * 3000, "login_uid": "y" * 3000, "enforce": False, "channel_type": 1}
         for path, body in (("/message/delete", {"message_seqs": [1]}), ("/messages/retention", {"through_seq": 1}),
                            ("/channel/retention", {"max_messages": 1})):
             self.assertEqual(server.post(path, {**long, **body})[0], 413, path)

@@ -61,7 +61,7 @@ class Case(srv.Running, unittest.TestCase):
 
 class Streams(Case):
     def test_a_stream_ends_with_its_message(self):
-        ends = {"recall": lambda m: self.ok("/message/revoke", login_uid="ann", message_id=m),
+        ends = {"recall": lambda m: self.ok("/message/revoke", login_uid="ann", message_id=m, enforce=False),
                 "delete": lambda m: self.ok("/message/delete", message_ids=[int(m)]),
                 "trim": lambda m: self.ok("/messages/retention", through_seq=1000)}
         self.begin()

@@ -349,7 +349,7 @@ class Visitors(Limited, unittest.TestCase):
             self.ok(server, "/user/token", {"uid": "ann", "token": "t", "device_flag": 0, "device_level": 0})
             for uid in ("eve___vstr", "ann"):
                 self.connack(server, uid, token="t")[0].say("hall", 6, "x", expire=1)
-            ask = {"login_uid": "ann", "channel_id": "hall", "channel_type": 6, "limit": 10}
+            ask = {"login_uid": "ann", "enforce": False, "channel_id": "hall", "channel_type": 6, "limit": 10}
             time.sleep(3 if retention else 1.1)                 # for a pass that must leave hers
             self.assertEqual([m["from_uid"] for m in self.ok(server, "/channel/messagesync", ask)["messages"]],
                              ["eve___vstr"])

@@ -1,6 +1,7 @@
 """Helpers for tests of edits, recalls, reactions and receipts."""
 import base64
 import json
+import re
 
 import wkproto
 
@@ -12,15 +13,24 @@ def b64(text):
     return base64.b64encode(text.encode()).decode()
 
 
+# The routes on which naming a user means that user's rights, unless the request has `enforce: false`.
+UNCHECKED = re.compile(r"/channel/(messagesync.*|messageupdates|retention)|/conversations?/.*|/file/upload|/messages(/retention)?"
+                       r"|/message(/(send.*|update|revoke|reactions?|event.*|sync|delete))?")
+
+
 class User:
-    """One user's requests in one channel."""
+    """The back-end's requests in one channel, as one user names it.  Give enforce=None for that user's rights by default."""
 
     def __init__(self, server, uid, **channel):
         self.server, self.uid, self.channel = server, uid, channel or ROOM
         self.cursor = ""
 
     def post(self, path, **body):
-        return self.server.post(path, {"login_uid": self.uid, **self.channel, **body})
+        channel = {} if path == "/message/sendbatch" else self.channel
+        request = {"login_uid": self.uid, **({"enforce": False} if UNCHECKED.fullmatch(path) else {}), **channel, **body}
+        if request.get("enforce", True) is None:
+            del request["enforce"]
+        return self.server.post(path, request)
 
     def ok(self, path, **body):
         status, answer = self.post(path, **body)

@@ -96,6 +96,7 @@ class Person:
     def __init__(self, server: Any, uid: str, channel: dict[str, Any]) -> None:
         self.server, self.uid, self.channel = server, uid, channel
         self.cursor = ""
+        self.is_relayed = False   # the back-end makes their requests on the API port, with default arguments
         self.sign_in()
 
     def sign_in(self) -> None:
@@ -123,6 +124,9 @@ class Person:
             srv.wait_for(lambda: client.ping() and word in repr(client.kept), 60, f"a page for {self.uid}")  # noqa: B023
 
     def ask(self, path: str, **body: Any) -> tuple[int, str]:
+        if self.is_relayed:
+            status, answer = self.server.post(path, {**self.channel, **body, "login_uid": self.uid, "uid": self.uid})
+            return status, json.dumps(answer)
         status = self.caller.call(path, {**self.channel, **body})[0]
         return status, self.caller.raw.decode()
 
@@ -468,10 +472,23 @@ def check_table(test: Any, store: dict[str, Any]) -> None:
         cell = cell_of(s, s.reader.frames(".*"))
         if cell not in "+.":
             wrong["any frame", s.name, "at last"] = cell
-    test.assertEqual(wrong, {})
+    test.assertEqual({**wrong, **relayed_mistakes(scenes)}, {})
     for s in scenes:
         if s.name in ("newcomer", "erased"):
             check_author_finds_markers(test, s)
+
+
+def relayed_mistakes(scenes: list[Scene]) -> dict[tuple[str, str, str], str]:
+    """A back-end that names a reader gets what they get.  That holds for readers who can sign in as users."""
+    expected, wrong = cells(), {}
+    for s in scenes:
+        if s.name in ("newcomer", "returner", "cleared", "left", "banned", "erased", "deleter"):
+            s.reader.is_relayed = True
+            for name, outlet in OUTLETS.items():
+                cell = cell_of(s, outlet.read(s, s.reader))
+                if cell != expected[name, s.name]:
+                    wrong[name, s.name, "through the back-end"] = cell
+    return wrong
 
 
 def check_author_finds_markers(test: Any, s: Scene) -> None:

@@ -22,7 +22,7 @@ class Servers(srv.Running, unittest.TestCase):
 
 def rate(server, port, headers, **more):
     script = server.root / "post.lua"
-    script.write_text(f'wrk.method = "POST"; wrk.body = [[{json.dumps({**ROOM, "login_uid": "ann", "limit": 30, **more})}]]')
+    script.write_text(f'wrk.method = "POST"; wrk.body = [[{json.dumps({**ROOM, "login_uid": "ann", "enforce": False, "limit": 30, **more})}]]')
     output = subprocess.check_output(["wrk", "-t1", "-c32", f"-d{SECONDS}", "-s", script, *(f"-H{h}" for h in headers),
                                       f"http://127.0.0.1:{server.ports[port]}/channel/messagesync"], text=True)
     assert "Non-2xx" not in output, output

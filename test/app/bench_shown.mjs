@@ -79,7 +79,7 @@ async function requestsOfRecalls() {
   for (let i = 0; i < RECALLS; i++) sent.unshift(await say('spam'));
   await settled([showing, other]);
   for (const { message_idstr: id } of sent) {
-    await Promise.all([server.post('/message/revoke', { channel_id: 'spam', channel_type: 2, login_uid: 'ann', message_id: id }), sleep(50)]);
+    await Promise.all([server.post('/message/revoke', { channel_id: 'spam', channel_type: 2, login_uid: 'ann', enforce: false, message_id: id }), sleep(50)]);
   }
   await eventually('all are recalled', () => showing.view.getSnapshot().messages.filter((m) => m.remoteExtra.revoke).length === RECALLS);
   figure('recalls_shown_requests', await settled([showing]), 10);

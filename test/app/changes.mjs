@@ -215,7 +215,7 @@ async function sceneOf(server, id, type, route) {
   if (type === GROUP) await server.post('/message/pin', { ...channel, ...last, on: true });
   return {
     channel, route, author, fan, root, last, say, call: server.call, isRoom: type === ROOM,
-    post: (body) => server.call(route, { ...channel, login_uid: author, ...body }, author),
+    post: (body) => server.call(route, { ...channel, login_uid: author, enforce: false, ...body }, author),
     asMembers: (body) => Promise.all(members.map((uid) => server.call(route, { ...channel, uid, ...body }, uid))),
   };
 }

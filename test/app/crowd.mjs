@@ -16,7 +16,7 @@ async function inBatches(items, work) {
 }
 
 async function roomOf(id, texts) {
-  const post = (route, body) => server.post(route, { channel_id: id, channel_type: 9, login_uid: 'host', ...body });
+  const post = (route, body) => server.post(route, { channel_id: id, channel_type: 9, login_uid: 'host', enforce: false, ...body });
   const ids = [];
   const say = async (content, more) => {
     await server.send('host', id, 9, { type: 1, content }, { wait: 1, ...more });

@@ -28,7 +28,7 @@ function toolsOf({ server, history }) {
     post: (id, payload, from = 'eve') => server.send(from, id, 2, payload, { wait: 1, enforce: true }),
     stateOf: async (fileId) => (await server.post('/file/get', { file_id: fileId })).state,
     payloads: async (uid, id = uid) => (await history(id)).filter((row) => row.from_uid === uid).map((row) => JSON.parse(atob(row.payload))),
-    recall: async (id, seq) => server.post('/message/revoke', { ...group(id), login_uid: 'eve', message_id: (await history(id))[seq - 1].message_idstr }) };
+    recall: async (id, seq) => server.post('/message/revoke', { ...group(id), login_uid: 'eve', enforce: false, message_id: (await history(id))[seq - 1].message_idstr }) };
 }
 
 async function declaring({ check, deviceOf, becomes, history }, { stateOf }) {
@@ -114,7 +114,7 @@ async function renewing({ check, deviceOf, becomes, storedBy, server }, { stateO
       await sendFile(tab, uid, 'photo');
       const { message_idstr: id } = await eventually('it is stored', async () => (await server.history('eve', uid, 2, { start_message_seq: 1 })).messages[1]);
       device.close(tab);
-      await (how === 'deleted' ? server.post('/message/delete', { ...group(uid), message_seqs: [2] }) : server.post('/message/revoke', { ...group(uid), login_uid: 'eve', message_id: id }));
+      await (how === 'deleted' ? server.post('/message/delete', { ...group(uid), message_seqs: [2] }) : server.post('/message/revoke', { ...group(uid), login_uid: 'eve', enforce: false, message_id: id }));
       await later(async () => {
         const next = await device.open();
         await next.acked(await next.send(uid, 2, 'next'));

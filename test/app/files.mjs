@@ -326,7 +326,7 @@ async function links({ check, deviceOf, becomes, server, history }) {
     const device = await deviceOf(...ids);
     const [tab, found] = await showPictures(device, ids);
     const [uid, chat] = [device.uid, (name) => ({ channel_id: `link-${name}`, channel_type: 2 })];
-    await server.post('/message/revoke', { ...chat('recall'), login_uid: 'eve', message_id: (await history('link-recall'))[1].message_idstr });
+    await server.post('/message/revoke', { ...chat('recall'), login_uid: 'eve', enforce: false, message_id: (await history('link-recall'))[1].message_idstr });
     await server.post('/message/delete', { ...chat('delete'), message_seqs: [2] });
     await server.post('/conversations/clear', { ...chat('clear'), uid, message_seq: 2 });
     await server.post('/channel/subscriber_remove', { ...chat('leave'), subscribers: [uid] });

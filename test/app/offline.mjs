@@ -33,7 +33,7 @@ const group = (id) => ({ channel_id: id, channel_type: 2 });
 const say = (id, content, more, from = 'eve') => server.send(from, id, 2, { type: 1, content }, { wait: 1, ...more });
 const history = async (id) => (await server.history('eve', id, 2, { start_message_seq: 1 })).messages;
 const payloadOf = (row) => JSON.parse(Buffer.from(row.payload, 'base64'));
-const change = async (route, id, words, fields) => server.post(route, { ...group(id), login_uid: 'eve',
+const change = async (route, id, words, fields) => server.post(route, { ...group(id), login_uid: 'eve', enforce: false,
   message_id: (await history(id)).find((row) => !row.revoke && payloadOf(row).content === words).message_idstr, ...fields });
 const unreadOf = async (uid) => (await server.post('/conversations/unread', { uid })).total;
 const listOf = (tab) => Array.from(tab.chat.observe.conversations().getSnapshot(), (c) => [c.channel.channelID, c.unread, c.lastMessage && wordsOf(c.lastMessage)]);
@@ -402,7 +402,7 @@ function serverChanges(uid, ids, random) {
     const id = ids[random(ids.length)];
     const rows = (await history(id)).filter((row) => row.from_uid === 'eve' && !row.revoke);
     const row = rows[random(rows.length)];
-    if (rows.length > 1) await server.post(route, { ...group(id), login_uid: 'eve', message_id: row.message_idstr, ...fields(row) });
+    if (rows.length > 1) await server.post(route, { ...group(id), login_uid: 'eve', enforce: false, message_id: row.message_idstr, ...fields(row) });
   };
   const says = () => say(ids[random(ids.length)], `said ${++n}`);
   let member = true;

@@ -327,7 +327,7 @@ async function showing(page, check, load) {
       return window.files[0].message.messageID;
     });
     await eventually('it is shown once', async () => String(await widths(page)) === '400');
-    await server.post('/message/revoke', { login_uid: 'ben', channel_id: 'listed', channel_type: 2, message_id: messageID });
+    await server.post('/message/revoke', { login_uid: 'ben', enforce: false, channel_id: 'listed', channel_type: 2, message_id: messageID });
     await page.waitForFunction(() => window.recalled);
     await page.evaluate(() => window.draw(window.files));
     await page.waitForFunction(() => window.elements[0].dataset.state === 'failed');

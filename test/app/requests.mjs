@@ -92,7 +92,7 @@ const CASES = {
     let text;
     w.timeline(group.of(w), (now) => { text = now; });
     await eventually('the page is read', () => w.held);
-    await group.post('/message/revoke', { login_uid: 'ann', message_id: id });
+    await group.post('/message/revoke', { login_uid: 'ann', enforce: false, message_id: id });
     await group.post('/conversations/clear', { message_seq: 1 });
     await requestsOf(w, 1);
     release();

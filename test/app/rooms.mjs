@@ -67,23 +67,23 @@ export async function rooms(run, server) {
     };
     intercept(other, 'send', RECVACK, (data) => ++acks && data);
     await server.post('/channel', { ...room, subscribers: [other.uid, 'host'] });
-    same(await acksFor({}), 1);
+    same(await acksFor({ red_dot: 0 }), 1);
     await server.post('/channel/info', { ...room, open: 1 });
     await other.chat.rooms.join(room.channel_id);
-    same([await acksFor({}), await acksFor({ red_dot: 1 })], [0, 0]);
+    same([await acksFor({ red_dot: 0 }), await acksFor({ red_dot: 1 })], [0, 0]);
 
     // The room closes, and the client does not know yet. Its subscriber gets ordinary messages.
     intercept(other, 'onPacket', EVENT, () => undefined);
     await server.post('/channel/info', { ...room, open: 0 });
     same(await acksFor({ red_dot: 1 }), 1);
     const restore = intercept(other, 'onPacket', RECV, (data) => Uint8Array.of(data[0] | DUP, ...data.slice(1)));
-    same(await acksFor({}), 1);
+    same(await acksFor({ red_dot: 0 }), 1);
     restore();
 
     // It reconnects, and its SUB is lost.
     intercept(other, 'send', SUB, () => undefined);
     await other.away(() => {});
-    same(await acksFor({}), 1);
+    same(await acksFor({ red_dot: 0 }), 1);
     other.chat.close();
   });
   await check('a room shows recent history, then live messages, and fills a gap', async () => {
@@ -118,7 +118,7 @@ export async function rooms(run, server) {
     same((await Promise.all(sent.map((m) => c.acked(m)))).map((ack) => ack.reasonCode), [1, 22, 1]);
     await eventually('the reason is shown', () => shown().at(-1).reason === 22);
     chat.discard(sent[1]);
-    await set({ login_uid: 'host', message_id: sent[0].messageID }, '/message/revoke');
+    await set({ login_uid: 'host', enforce: false, message_id: sent[0].messageID }, '/message/revoke');
     await eventually('recalled', () => shown().at(-1).remoteExtra.revoke);
     await chat.read(channel, sent[0].messageSeq);
     same((await c.sdk.conversationManager.sync()).map((v) => v.channel.channelID), ['friend']);

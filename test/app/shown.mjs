@@ -12,7 +12,7 @@ let chats = 0;
 // Ann's messages in a group with `uid`, or in their direct chat.
 async function chatOf(uid, texts, type = 2) {
   const id = type === 1 ? uid : `群${++chats}`;
-  const post = (route, body) => server.post(route, { channel_id: id, channel_type: type, login_uid: 'ann', ...body });
+  const post = (route, body) => server.post(route, { channel_id: id, channel_type: type, login_uid: 'ann', enforce: false, ...body });
   const ids = [];
   if (type === 2) await server.group(id, ['ann', uid]);
   for (const content of texts) ids.push((await server.send('ann', id, type, { type: 1, content }, { wait: 1 })).data.message_idstr);

@@ -117,7 +117,7 @@ async function streams(run) {
       await bot.write('Take the');
       if (finishes) await bot.post('finish');
       await shows(message, 'Take the', finishes ? 'closed' : 'open');
-      await server.post('/message/revoke', { login_uid: 'bot', channel_id: uid, channel_type: 1, message_id: message.messageID });
+      await server.post('/message/revoke', { login_uid: 'bot', enforce: false, channel_id: uid, channel_type: 1, message_id: message.messageID });
       await history();
       await shows(message, '', 'closed');
       same(message.streamState, state);
@@ -134,7 +134,7 @@ async function streams(run) {
       remove();
       same([message.streamError, errors.filter(Boolean)], ['额度已用完', ['额度已用完']]);
       same((await history()).pop().streamError, '额度已用完');
-      await server.post('/message/revoke', { login_uid: 'bot', channel_id: uid, channel_type: 1, message_id: message.messageID });
+      await server.post('/message/revoke', { login_uid: 'bot', enforce: false, channel_id: uid, channel_type: 1, message_id: message.messageID });
       same((await history()).pop().streamError, undefined);
     }
   });

@@ -98,7 +98,7 @@ function changesOf(c, timeline, random, threads) {
     const near = rows.filter((row) => timeline.getSnapshot().messages.some((m) => m.messageSeq === row.message_seq));
     const among = [rows, rows.slice(-2), near.length ? near : rows][Math.min(2, random(4))];
     const row = among[random(among.length)];
-    await server.post(route, { ...group(id), login_uid: 'eve', message_id: row.message_idstr, ...fields(row) });
+    await server.post(route, { ...group(id), login_uid: 'eve', enforce: false, message_id: row.message_idstr, ...fields(row) });
   };
   const reply = async () => {
     const rows = await history(id);

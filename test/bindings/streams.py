@@ -77,7 +77,7 @@ class Library(model.Writer):
         answer.name, answer.waiting, answer.touched, answer.shared = next(NAMES), [], set(), False
         channel = "{channel_type}:{channel_id}".format(**answer.channel)
         assert self.ask("open", answer, channel, "user" if self.moderated else "backend") == ACCEPTED, self
-        [message] = self.model.ok("/channel/messagesync", **answer.channel, login_uid=BOT, limit=1)["messages"]
+        [message] = self.model.ok("/channel/messagesync", **answer.channel, login_uid=BOT, enforce=False, limit=1)["messages"]
         answer.number, answer.seq = message["client_msg_no"], message["message_seq"]
         return message["message_id"]
 
@@ -231,7 +231,7 @@ class Table(srv.Running, unittest.TestCase):
 
     def shown(self, answer):
         """The stream's state, and the text and status of each lane that has text."""
-        [message] = self.ok("/channel/messagesync", **answer.channel, login_uid=BOT, limit=1)["messages"]
+        [message] = self.ok("/channel/messagesync", **answer.channel, login_uid=BOT, enforce=False, limit=1)["messages"]
         meta = message.get("event_meta", {})
         return meta.get("state"), {lane["event_key"]: (lane["snapshot"]["text"].encode(), lane["status"])
                                    for lane in meta.get("events", ()) if lane.get("snapshot", {}).get("text")}
@@ -245,7 +245,7 @@ class Table(srv.Running, unittest.TestCase):
         elif "shows" in step:
             srv.eventually(lambda: self.assertEqual(self.shown(answer)[1].get(lane), (self.text_of(step["shows"]), "open"), name), 60)
         elif "recall" in step:
-            self.ok("/message/revoke", **answer.channel, login_uid=BOT, message_id=str(answer.message_id))
+            self.ok("/message/revoke", **answer.channel, login_uid=BOT, enforce=False, message_id=str(answer.message_id))
         else:
             self.ok("/message/event", **answer.channel, from_uid=BOT, client_msg_no=answer.number, event_id=str(next(NAMES)),
                     event_key=lane, event_type="stream." + step["backend"], payload=step.get("payload"))

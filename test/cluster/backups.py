@@ -114,7 +114,7 @@ class Backups(three.Running):
         missing = dict(messages)
         for group in GROUPS:
             seq = 1
-            while page := self.ok(node, "/channel/messagesync", login_uid="ann", channel_id=group, channel_type=2,
+            while page := self.ok(node, "/channel/messagesync", login_uid="ann", enforce=False, channel_id=group, channel_type=2,
                                   start_message_seq=seq, pull_mode=1, limit=50)["messages"]:
                 for message in page:
                     number = int(message["client_msg_no"])

@@ -96,7 +96,7 @@ class Damage(three.Running, unittest.TestCase):
         return self.must(node, "/message/send", from_uid=sender, client_msg_no=name, payload=b64(name), wait=1, **TEAM, **more)["data"]
 
     def said(self, node: srv.Server, **view: Any) -> dict[str, Any]:
-        page = self.must(node, "/channel/messagesync", login_uid="ann", pull_mode=1, start_message_seq=1, limit=100, **TEAM, **view)
+        page = self.must(node, "/channel/messagesync", login_uid="ann", enforce=False, pull_mode=1, start_message_seq=1, limit=100, **TEAM, **view)
         found = {message["client_msg_no"]: message for message in page["messages"]}
         self.assertEqual(len(found), len(page["messages"]), page)
         return found
@@ -162,7 +162,7 @@ class Damage(three.Running, unittest.TestCase):
     def assert_has_every_message(self, node: srv.Server) -> None:
         stored = set()
         for room in ROOMS:
-            code, page = node.post("/channel/messagesync", {"login_uid": "ann", "channel_id": room, "channel_type": 2,
+            code, page = node.post("/channel/messagesync", {"login_uid": "ann", "enforce": False, "channel_id": room, "channel_type": 2,
                                                             "pull_mode": 1, "start_message_seq": 1, "limit": 10000})
             self.assertEqual(code, 200, page)
             stored |= {(room, m["message_seq"], m["payload"]) for m in page["messages"]}

@@ -259,7 +259,7 @@ def replace_founder(site):
     first.stop()
     first.launch()
     srv.eventually(lambda: site.readyz(first), 30)
-    site.assertEqual(first.post("/channel/messagesync", {**MESSAGE, "login_uid": "ann"})[0], 503)
+    site.assertEqual(first.post("/channel/messagesync", {**MESSAGE, "login_uid": "ann", "enforce": False})[0], 503)
     site.assertEqual(first.post("/message/send", MESSAGE)[0], 503)
 
     def rejoin():

@@ -38,7 +38,7 @@ class Restores(backups.Backups):
             except OSError as error:
                 self.fail(error)
             self.assertEqual((status, answer.get("reason")), (503, "is being restored"))
-            status, answer = node.post("/channel/messagesync", {"login_uid": "ann", "channel_id": "g0", "channel_type": 2})
+            status, answer = node.post("/channel/messagesync", {"login_uid": "ann", "enforce": False, "channel_id": "g0", "channel_type": 2})
             self.assertEqual((status, answer.get("msg")), (503, "the cluster is being restored"))
         srv.eventually(closed, 60)
 
@@ -47,7 +47,7 @@ class Restores(backups.Backups):
                                                  "payload": "eA==", "header": {"red_dot": 1}, **more})["data"]["message_seq"]
 
     def seqs(self, node, group, **more):
-        page = self.ok(node, "/channel/messagesync", **{"login_uid": "ben", "channel_id": group, "channel_type": 2,
+        page = self.ok(node, "/channel/messagesync", **{"login_uid": "ben", "enforce": False, "channel_id": group, "channel_type": 2,
                                                         "limit": 100, **more})
         return [message["message_seq"] for message in page["messages"]]
 

@@ -48,7 +48,7 @@ class Scenarios(three.Running, played.Scenarios):
 
 class Clients(three.Running, unittest.TestCase):
     def history(self, node, room):
-        status, body = node.post("/channel/messagesync", {"login_uid": "reader", "channel_id": room,
+        status, body = node.post("/channel/messagesync", {"login_uid": "reader", "enforce": False, "channel_id": room,
                                                           "channel_type": 2, "limit": 100})
         self.assertEqual(status, 200, body)
         return [(m["message_seq"], base64.b64decode(m["payload"]).decode()) for m in body["messages"]]

@@ -32,7 +32,7 @@ class Site(three.Running, unittest.TestCase):
         srv.eventually(lambda: self.post(node, "/message/send", body))
 
     def history(self, room):
-        body = {"login_uid": "ann", "channel_id": room, "channel_type": 2, "limit": 100}
+        body = {"login_uid": "ann", "enforce": False, "channel_id": room, "channel_type": 2, "limit": 100}
         return srv.eventually(lambda: self.post(self.nodes[0], "/channel/messagesync", body))["messages"]
 
     def send_everywhere(self, **more):

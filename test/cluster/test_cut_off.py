@@ -63,7 +63,7 @@ class CutOff(three.Running, unittest.TestCase):
         self.assertTrue(accepts(node, "tcp"))
         self.cluster.wait()
         self.addCleanup(wkproto.login(node.tcp, "ann", token="secret", flag=1).close)
-        stored = node.post("/channel/messagesync", {"login_uid": "ann", "channel_id": "room", "channel_type": 2, "limit": 10})[1]
+        stored = node.post("/channel/messagesync", {"login_uid": "ann", "enforce": False, "channel_id": "room", "channel_type": 2, "limit": 10})[1]
         self.assertEqual([m["client_msg_no"] for m in stored["messages"]], ["before", "beside"])
 
     def test_a_start_refuses_for_a_proxy_and_an_election_does_not(self) -> None:

@@ -44,7 +44,7 @@ class Sender(threading.Thread):
 
 class Lost(three.Running, unittest.TestCase):
     def history(self, node, room, count):
-        status, body = node.post("/channel/messagesync", {"login_uid": "boss", "channel_id": room, "channel_type": 2,
+        status, body = node.post("/channel/messagesync", {"login_uid": "boss", "enforce": False, "channel_id": room, "channel_type": 2,
                                                           "start_message_seq": 1, "pull_mode": 1, "limit": 10000})
         self.assertEqual(status, 200, body)
         found = [(m["message_seq"], base64.b64decode(m["payload"]).decode()) for m in body["messages"]]

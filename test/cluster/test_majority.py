@@ -37,7 +37,7 @@ class Majority(three.Running, unittest.TestCase):
             self.assertEqual(status, 200, body)
 
     def history(self, node, room):
-        status, body = node.post("/channel/messagesync", {"login_uid": "boss", "channel_id": room, "channel_type": 2,
+        status, body = node.post("/channel/messagesync", {"login_uid": "boss", "enforce": False, "channel_id": room, "channel_type": 2,
                                                           "start_message_seq": 1, "pull_mode": 1, "limit": 10})
         self.assertEqual(status, 200, body)
         return [base64.b64decode(m["payload"]) for m in body["messages"]]

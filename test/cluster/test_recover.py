@@ -22,7 +22,7 @@ def lose_disk(node: srv.Server) -> None:
 
 
 def sequences(node: srv.Server) -> list[list[int]]:
-    pages = [node.post("/channel/messagesync", {"login_uid": "ann", "channel_id": room, "channel_type": 2, "limit": 100})[1]
+    pages = [node.post("/channel/messagesync", {"login_uid": "ann", "enforce": False, "channel_id": room, "channel_type": 2, "limit": 100})[1]
              for room in trimming.ROOMS]
     return [[message["message_seq"] for message in page["messages"]] for page in pages]
 

@@ -148,7 +148,7 @@ class Repair(Damage):
         self.assertEqual(list(self.said(whole)), ["first", "second", "last", "root", "reply", "third"])
         self.assertIn("reply", self.said(whole, view="thread", root_seq=1))
         self.assertEqual(self.say(whole, "reply", topic="re:1")["message_seq"], self.said(whole)["reply"]["message_seq"])
-        self.assertEqual(self.must(whole, "/channel/messagesync", login_uid="ann", channel_id="old", channel_type=2, limit=9)["messages"], [])
+        self.assertEqual(self.must(whole, "/channel/messagesync", login_uid="ann", enforce=False, channel_id="old", channel_type=2, limit=9)["messages"], [])
         self.renumbered = True
         self.assert_whole(1)
         self.assertEqual(sum(node.tail(100_000).count("replica_repaired slot=0") for node in nodes), 1)

@@ -50,7 +50,7 @@ def send(node, room, number):
 def history(node, room):
     messages = []
     while True:
-        code, page = node.post("/channel/messagesync", {"login_uid": "bot", "channel_id": room, "channel_type": 2,
+        code, page = node.post("/channel/messagesync", {"login_uid": "bot", "enforce": False, "channel_id": room, "channel_type": 2,
                                                         "start_message_seq": len(messages) + 1, "pull_mode": 1,
                                                         "limit": 1000})
         assert code == 200, page

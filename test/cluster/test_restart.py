@@ -50,7 +50,7 @@ class Restart(three.Running, unittest.TestCase):
                 stops.start()
         self.assertGreater(len(acknowledged), len(ROOMS))
         for room in ROOMS:
-            message, = self.post("/channel/messagesync", **room, login_uid="bot", limit=1)["messages"]
+            message, = self.post("/channel/messagesync", **room, login_uid="bot", enforce=False, limit=1)["messages"]
             acknowledged -= set(base64.b64decode(message.get("stream_data", "")).split())
         self.assertEqual(acknowledged, set())
 

@@ -156,7 +156,7 @@ class Skip(restores.Restores, unittest.TestCase):
             self.assertEqual(self.seqs(node, "room", limit=3), [3, *new])
             self.assertEqual(self.seqs(node, "room", start_message_seq=new[0] - 1, limit=2), [2, 3])
             self.assertEqual(self.seqs(node, "room", start_message_seq=11, pull_mode=1), new)
-            found = self.ok(node, "/messages", login_uid="ben", channel_id="room", channel_type=2,
+            found = self.ok(node, "/messages", login_uid="ben", enforce=False, channel_id="room", channel_type=2,
                             client_msg_nos=["old1", "none", "new1"])["messages"]
             self.assertEqual([m["message_seq"] for m in found], [2, new[1]])
             self.ok(node, "/conversations/setUnread", uid="ben", channel_id="room", channel_type=2, unread=3)

@@ -43,7 +43,7 @@ class Standing(Damage):
         self.say(node, "kept")
 
     def take_back(self, node: srv.Server) -> None:
-        self.must(node, "/message/revoke", login_uid="ann", message_id=str(self.recalled), **TEAM)
+        self.must(node, "/message/revoke", login_uid="ann", enforce=False, message_id=str(self.recalled), **TEAM)
         self.must(node, "/message/delete", client_msg_nos=["deleted"], **TEAM)
         self.must(node, "/channel/subscriber_remove", subscribers=["ben"], **TEAM)
         self.erase(node, "eve")
@@ -212,7 +212,7 @@ class NoWholeCopy(Standing):
             for node in nodes:
                 self.lose_a_block(node, 0.5)
         self.await_repair()
-        short = {room for room in ROOMS if len(self.must(nodes[0], "/channel/messagesync", login_uid="ann", channel_id=room,
+        short = {room for room in ROOMS if len(self.must(nodes[0], "/channel/messagesync", login_uid="ann", enforce=False, channel_id=room,
                                                          channel_type=2, limit=10)["messages"]) < 2}
         listed = {line["channel_id"] for line in reviews(*nodes)}
         self.assertTrue(short and short <= listed and len(listed) <= 3, (short, listed))

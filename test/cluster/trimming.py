@@ -21,7 +21,7 @@ def write(node: srv.Server, count: int) -> None:
 
 
 def lengths(node: srv.Server) -> list[int]:
-    pages = [node.post("/channel/messagesync", {"login_uid": "ann", "channel_id": room, "channel_type": 2, "limit": 100})
+    pages = [node.post("/channel/messagesync", {"login_uid": "ann", "enforce": False, "channel_id": room, "channel_type": 2, "limit": 100})
              for room in ROOMS]
     return [len(page["messages"]) if status == 200 else -1 for status, page in pages]
 

@@ -60,11 +60,11 @@ await send(new sdk.MessageText('own'));
 await becomes('a send', () => [words(), last().messageSeq, last().status], [['first', 'own'], 2, sdk.MessageStatus.Normal]);
 await chat.edit(last(), new sdk.MessageText('edited'));
 await backend('/message/reaction', { ...TEAM, login_uid: 'eve', message_id: last().messageID, emoji: 'x', on: true });
-await backend('/message/revoke', { ...TEAM, login_uid: 'eve', message_id: first });
+await backend('/message/revoke', { ...TEAM, login_uid: 'eve', enforce: false, message_id: first });
 await becomes('changes', () => [words(), last().reactions?.map(({ emoji, count }) => [emoji, count])], [['recalled', 'edited'], [['x', 1]]]);
 await chat.read(team, 2);
 
-await say({ content: 'quiet', mention: { uids: ['ann'] } }, { header: {} });
+await say({ content: 'quiet', mention: { uids: ['ann'] } }, { header: { red_dot: 0 } });
 await say({ content: 'look', mention: { uids: ['ann'] } });
 await becomes('a mention', () => [last().messageSeq, row()], [4, { unread: 1, mentionSeq: 4 }]);
 

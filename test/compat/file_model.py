@@ -236,13 +236,13 @@ class Changes(World):
     def recall(self) -> None:
         for name in self.pick_messages():
             message = self.rules.messages[name]
-            self.ok("/message/revoke", **self.at(message.chat, message.sender), message_id=name)
+            self.ok("/message/revoke", **self.at(message.chat, message.sender), enforce=False, message_id=name)
             self.rules.remove([name], "a recall")
 
     def delete_message(self) -> None:
         for name in self.pick_messages():
             message = self.rules.messages[name]
-            self.ok("/message/delete", **self.at(message.chat, message.sender), message_seqs=[message.seq])
+            self.ok("/message/delete", **self.at(message.chat, message.sender), enforce=False, message_seqs=[message.seq])
             self.rules.remove([name], "a deletion")
 
     def expire(self) -> None:
@@ -257,7 +257,7 @@ class Changes(World):
         chat = self.pick_chat()
         messages = {name: message for name, message in self.rules.messages.items() if message.chat == chat}
         for last in self.random.sample(list(messages.values())[:6], min(1, len(messages))):
-            self.ok("/messages/retention", **self.at(chat, READER), through_seq=last.seq)
+            self.ok("/messages/retention", **self.at(chat, READER), enforce=False, through_seq=last.seq)
             self.rules.remove([name for name, message in messages.items() if message.seq <= last.seq], "retention")
 
     def delete_file(self) -> None:

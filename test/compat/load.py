@@ -13,7 +13,7 @@ def history(node, channel):
     messages = []
     while True:
         code, page = node.post("/channel/messagesync", {
-            "login_uid": "writer", "channel_id": channel, "channel_type": 2, "pull_mode": 1, "limit": 1000,
+            "login_uid": "writer", "enforce": False, "channel_id": channel, "channel_type": 2, "pull_mode": 1, "limit": 1000,
             "start_message_seq": len(messages) + 1})
         assert code == 200, page
         if not page["messages"]:

@@ -64,7 +64,7 @@ class Conversion(Case):
         srv.wait_for(lambda: not node.alive() or probe(node, "/readyz") == 200, 120, "the start")
         self.assertTrue(node.alive(), node.tail())
         for chat in range(CHATS):
-            _, page = node.post("/channel/messagesync", {"login_uid": "ann", "channel_id": f"g{chat}", "channel_type": 2,
+            _, page = node.post("/channel/messagesync", {"login_uid": "ann", "enforce": False, "channel_id": f"g{chat}", "channel_type": 2,
                                                          "pull_mode": 1, "start_message_seq": 1, "limit": MESSAGES}, 120)
             found = [base64.b64decode(m["payload"]) for m in page["messages"]]
             self.assertTrue(found == [payload(self.payload, chat, seq) for seq in range(1, MESSAGES + 1)], (chat, len(found)))

@@ -13,7 +13,7 @@ from releases import NEW, ROOT, Case, command, launch, run, srv, start, wkproto
 class FullFolder(Case):
     def assert_history(self, node, first):
         for chat in range(CHATS):
-            _, page = node.post("/channel/messagesync", {"login_uid": "ann", "channel_id": f"g{chat}", "channel_type": 2,
+            _, page = node.post("/channel/messagesync", {"login_uid": "ann", "enforce": False, "channel_id": f"g{chat}", "channel_type": 2,
                                                          "pull_mode": 1, "start_message_seq": 1, "limit": MESSAGES}, 120)
             found = [base64.b64decode(m["payload"]) for m in page["messages"] if m["message_seq"] <= MESSAGES]
             self.assertTrue(found == [payload("noise", chat, seq) for seq in range(first, MESSAGES + 1)], (chat, len(found)))

@@ -170,7 +170,7 @@ class Channel:
 
     def address(self, uid=None):
         uid = uid or self.reader
-        return {"login_uid": uid, "channel_id": self.name(uid), "channel_type": self.type}
+        return {"login_uid": uid, "enforce": False, "channel_id": self.name(uid), "channel_type": self.type}
 
     def admits(self, uid):
         return uid in self.members and uid not in self.denied and not self.disbanded
@@ -209,8 +209,7 @@ class Channel:
         return message.seq <= self.erased_through.get(uid, 0) or (self.history == "joined" and message.seq <= self.members[uid])
 
     def searchable(self, uid):
-        return [m for m in self.shown(uid)
-                if self.admits(uid) and m.intact and (self.history == "all" or m.seq > self.members[uid])]
+        return [m for m in self.shown(uid) if self.admits(uid) and m.intact and not self.hides(m, uid)]
 
     def follow_membership(self):
         self.hand_over()

@@ -158,7 +158,7 @@ def refresh_list(w, uid, copy, coverage):
     page = {"done": False, "next_cursor": ""}
     while not page["done"]:
         page = w.ok("/conversation/list", {"uid": uid, "completed_coverage": coverage, "cursor": page["next_cursor"],
-                                           "limit": 5})
+                                           "limit": 5, "enforce": False})
         if page["reset_required"]:
             copy.clear()
             return refresh_list(w, uid, copy, 0)
@@ -183,7 +183,7 @@ def previews(w):
 @view
 def recents_and_unread(w):
     for uid in USERS:
-        rows = w.ok("/conversation/sync", {"uid": uid, "msg_count": 3})
+        rows = w.ok("/conversation/sync", {"uid": uid, "msg_count": 3, "enforce": False})
         same_mentions(w, uid, rows)
         same({row["channel_id"]: (row["unread"], states(w, row["recents"])) for row in rows},
              {c.name(uid): (c.unread(uid), expected(c.shown(uid)[-3:])) for c in w.model.channels if c.lists(uid)}, uid)

@@ -23,7 +23,7 @@ UPGRADE = {"Upgrade": "websocket", "Connection": "Upgrade", "Sec-WebSocket-Versi
 
 
 def history(api, channel, channel_type=2, uid="ann", **headers):
-    ask = {"login_uid": uid, "channel_id": channel, "channel_type": channel_type, "limit": 1000, "pull_mode": 1}
+    ask = {"login_uid": uid, "enforce": False, "channel_id": channel, "channel_type": channel_type, "limit": 1000, "pull_mode": 1}
     status, body = http(f"{api}/channel/messagesync", ask, **headers)
     assert status == 200, body
     return [message["client_msg_no"] for message in json.loads(body)["messages"]]
@@ -271,7 +271,7 @@ class Failures(EngineTest):
         for name in running.keys() & NODES:
             self.assert_closed(self.addresses[name])
         if "nginx" in running:
-            ask = {"login_uid": "anna", "channel_id": "team", "channel_type": 2, "limit": 10}
+            ask = {"login_uid": "anna", "enforce": False, "channel_id": "team", "channel_type": 2, "limit": 10}
             status, body = http(f"{PROXY}/channel/messagesync", ask, token=token)
             if status == 200:
                 self.assertEqual(len(json.loads(body)["messages"]), 1, "the proxy shows an empty cluster")

@@ -206,7 +206,7 @@ class Faults(ExampleTest):
     def assert_stored_once(self, acknowledged):
         stored = collections.Counter()
         for channel in range(CHANNELS):
-            ask = {"login_uid": "anna", "channel_id": f"g{channel}", "channel_type": 2, "limit": 10000, "pull_mode": 1}
+            ask = {"login_uid": "anna", "enforce": False, "channel_id": f"g{channel}", "channel_type": 2, "limit": 10000, "pull_mode": 1}
             _, answer = post(self.addresses["node1"], "/channel/messagesync", ask, 5001, 30)
             stored.update(message["payload"] for message in json.loads(answer)["messages"])
         self.assertEqual(set(stored.values()), {1})

@@ -134,7 +134,7 @@ def stored(server, room):
     found, at = {}, 1
     while True:
         status, answer = server.post("/channel/messagesync", {
-            "login_uid": "reader", "channel_id": room, "channel_type": 2, "start_message_seq": at,
+            "login_uid": "reader", "enforce": False, "channel_id": room, "channel_type": 2, "start_message_seq": at,
             "pull_mode": 1, "limit": 1000})
         assert status == 200, "reading %s: %d %r" % (room, status, answer)
         for m in answer["messages"]:

@@ -60,7 +60,7 @@ class Storage(srv.Running, unittest.TestCase):
         self.after_a_kill(senders.acked)
 
     def test_a_send_during_a_stall_gets_504_and_is_stored_once(self):
-        chat = {"from_uid": "a", "login_uid": "a", "channel_id": "b", "channel_type": 1, "payload": "aGk=", "limit": 9}
+        chat = {"from_uid": "a", "login_uid": "a", "enforce": False, "channel_id": "b", "channel_type": 1, "payload": "aGk=", "limit": 9}
         self.assertEqual(self.server.post("/message/send", chat)[0], 200)
         self.faults.set("log", "sync", delay_ms=15000)
         status, _ = self.server.post("/message/send", chat, timeout=50)
@@ -94,7 +94,7 @@ class Storage(srv.Running, unittest.TestCase):
     def test_reads_go_on_while_writers_are_far_ahead_of_a_slow_flush(self):
         def reads():
             for room in load.ROOMS:
-                last = {"login_uid": "reader", "channel_id": room, "channel_type": 2, "limit": 1}
+                last = {"login_uid": "reader", "enforce": False, "channel_id": room, "channel_type": 2, "limit": 1}
                 self.assertEqual(self.server.post("/channel/messagesync", last, timeout=10)[0], 200)
 
         with load.Load(self.server, pause=0.0) as senders:

@@ -102,7 +102,7 @@ class Search(Case):
             self.finds("note", ids)
             ids.insert(0, self.say("note"))
         for message, payload in ((binary[-1], ' {"content":"note"}\n'), (ids[0], "\x01")):
-            self.post("/message/update", **ROOM, login_uid="ann", message_id=message, expected_version="0",
+            self.post("/message/update", **ROOM, login_uid="ann", enforce=False, message_id=message, expected_version="0",
                       expected_content_epoch="0", request_id="1", payload=b64(payload))
         self.finds("note", [binary[-1], *ids[1:]])
         self.assertEqual(self.search("note", limit=1)["total"], 3)
@@ -110,7 +110,7 @@ class Search(Case):
     def test_an_edited_result_has_its_version(self):
         self.begin()
         first, second = self.say("note"), self.say("note")
-        edit = self.post("/message/update", **ROOM, login_uid="ann", message_id=first, expected_version="0",
+        edit = self.post("/message/update", **ROOM, login_uid="ann", enforce=False, message_id=first, expected_version="0",
                          expected_content_epoch="0", request_id="1", payload=b64('{"content":"new note"}'))["data"]
         self.finds("note", [second, first])
         self.assertEqual([(m.get("version"), m.get("updated_at_ms")) for m in self.search("note")["messages"]],
@@ -121,12 +121,14 @@ class Search(Case):
         early = self.say("news")
         self.say("news", channel="dan", kind=1)
         self.finds("news", [early])
-        self.post("/conversations/setUnread", **ROOM, uid="eve", unread=1)
+        self.post("/conversations/setUnread", **ROOM, uid="eve", unread=1, enforce=False)
         self.assertEqual(self.search("news", uid="eve", **ROOM)["total"], 0)
         self.post("/channel/subscriber_add", **ROOM, subscribers=["eve"])
         self.post("/conversations/delete", **ROOM, uid="bobby")
         late = self.say("news")
         self.finds("news", [late, early])
+        self.finds("news", [late, early], uid="eve")
+        self.post("/channel/info", **ROOM, history="joined")
         self.finds("news", [late], uid="eve")
         self.finds("news", [late], uid="bobby")
         self.post("/channel/subscriber_remove", **ROOM, subscribers=["bob"])
@@ -154,8 +156,8 @@ class Search(Case):
         self.addCleanup(lock.close)
         lock.execute("BEGIN IMMEDIATE")
         self.post("/message/delete", **ROOM, message_ids=[int(deleted)])
-        self.post("/message/revoke", **ROOM, login_uid="ann", message_id=recalled)
-        self.post("/message/update", **ROOM, login_uid="ann", message_id=edited, expected_version="0",
+        self.post("/message/revoke", **ROOM, login_uid="ann", enforce=False, message_id=recalled)
+        self.post("/message/update", **ROOM, login_uid="ann", enforce=False, message_id=edited, expected_version="0",
                   expected_content_epoch="0", request_id="1", payload=b64('{"content":"final"}'))
         self.assertEqual(self.ids("draft", limit=1), [kept])
         self.assertTrue(self.search("final")["partial"])

@@ -25,7 +25,7 @@ async function api(route, body) {
 }
 
 function say(from_uid, channel_id, channel_type, content) {
-  return api('/message/send', { from_uid, channel_id, channel_type, payload: btoa(JSON.stringify({ type: 1, ...content })) });
+  return api('/message/send', { from_uid, channel_id, channel_type, header: { red_dot: 0 }, payload: btoa(JSON.stringify({ type: 1, ...content })) });
 }
 
 // The SDK is a singleton, so each user loads a copy of it.

@@ -50,7 +50,7 @@ class Reader(Client):
     def operate(self, channel, limit=PAGE, wait=ANSWER_S):
         call = time.monotonic_ns()
         answer = people.ask(self.node(), "/channel/messagesync", {
-            "login_uid": self.uid, "channel_id": channel, "channel_type": GROUP, "limit": limit}, wait)
+            "login_uid": self.uid, "enforce": False, "channel_id": channel, "channel_type": GROUP, "limit": limit}, wait)
         if answer is not None:
             self.record(channel, call, True, limit=limit,
                         read=[{"seq": m["message_seq"], "no": m["client_msg_no"]} for m in answer["messages"]])

@@ -53,7 +53,7 @@ class Chat:
             self.post("/channel", group, subscribers=USERS)
 
     def post(self, path, group, **fields):
-        status, answer = self.api.post(path, {"login_uid": "ann", "channel_id": group, "channel_type": 2, **fields})
+        status, answer = self.api.post(path, {"login_uid": "ann", "enforce": False, "channel_id": group, "channel_type": 2, **fields})
         assert status == 200, (path, answer)
         return answer
 

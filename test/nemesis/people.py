@@ -28,7 +28,7 @@ def page(node, reader, channel, start, limit=1000):
     name, kind = channel
     if kind == 1:
         name = next(p for p in name if p != reader)
-    answer = ask(node, "/channel/messagesync", {"login_uid": reader, "channel_id": name, "channel_type": kind,
+    answer = ask(node, "/channel/messagesync", {"login_uid": reader, "enforce": False, "channel_id": name, "channel_type": kind,
                                                 "start_message_seq": start, "pull_mode": 1, "limit": limit})
     return None if answer is None else [(m["message_seq"], m["client_msg_no"]) for m in answer["messages"]]
 

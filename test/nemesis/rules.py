@@ -98,7 +98,7 @@ class Book:
         self.write_to_chats()
 
         def missing() -> dict[str, set[str]]:
-            lists = {user: self.must("/conversation/sync", {"uid": user, "msg_count": 1}) for user in expected}
+            lists = {user: self.must("/conversation/sync", {"uid": user, "msg_count": 1, "enforce": False}) for user in expected}
             listed = {user: {chat["channel_id"] for chat in chats if chat["unread"] or user == "ann"} for user, chats in lists.items()}
             return {user: chats - listed[user] for user, chats in expected.items() if chats - listed[user]}
         if not self.site.within(LISTS_S, lambda: not missing()):
@@ -134,7 +134,7 @@ class Book:
             self.owed[slot] = kept if set(nodes) & set(survivors) else set()
 
     def read(self, node: Node, slot: int) -> set[str] | None:
-        status, page = node.ask("/channel/messagesync", {"login_uid": "ann", "channel_id": self.rooms[slot], "channel_type": 2,
+        status, page = node.ask("/channel/messagesync", {"login_uid": "ann", "enforce": False, "channel_id": self.rooms[slot], "channel_type": 2,
                                                          "start_message_seq": 1, "pull_mode": 1, "limit": 10000}, 20)
         if status != 200:
             return None

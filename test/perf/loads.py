@@ -168,7 +168,7 @@ def http_history(run: Run) -> Figures:
         group = {"channel_id": "g1", "channel_type": 2}
         for _ in range(200):
             api.post("/message/send", {**group, "from_uid": "u0", "payload": "aGVsbG8h" * 8})
-        page = api.post("/channel/messagesync", {**group, "login_uid": "u1", "limit": 100})
+        page = api.post("/channel/messagesync", {**group, "login_uid": "u1", "enforce": False, "limit": 100})
         if len(page["messages"]) != 100:
             raise Failed(f"/channel/messagesync returns {len(page['messages'])} of 100 messages")
         return wrk(server, "sync.lua", run.seconds)

@@ -98,7 +98,7 @@ def followed(server, old, groups):
             began = time.monotonic()
             run.wait()
     copied = time.monotonic() - began
-    _, got = server.start(wait=120).post("/channel/messagesync", {"login_uid": "u0-0", "channel_id": "g0",
+    _, got = server.start(wait=120).post("/channel/messagesync", {"login_uid": "u0-0", "enforce": False, "channel_id": "g0",
                                                                   "channel_type": 2, "limit": 1})
     print("cut-over with 1 %% new messages: %.1f s for the rest, clients are served after %.1f s" % (
         copied, time.monotonic() - began), flush=True)

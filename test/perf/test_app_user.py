@@ -115,7 +115,7 @@ class SameRequests(unittest.IsolatedAsyncioTestCase):
     def peer_calls(self, side: Side, path: str, chat: Key, **more: object) -> Any:
         peer = side.direct[0]
         channel = fields_of((side.name, 1) if chat == side.direct else chat)
-        return self.api.post(path, {**channel, "uid": peer, "login_uid": peer, "from_uid": peer, **more})
+        return self.api.post(path, {**channel, "uid": peer, "login_uid": peer, "enforce": False, "from_uid": peer, **more})
 
     def peer_sends(self, side: Side, chat: Key) -> None:
         self.ids[chat] = self.peer_calls(side, "/message/send", chat, payload=base64.b64encode(TEXT).decode(), header={"red_dot": 1},

@@ -93,7 +93,7 @@ const contents = (messages) => messages.map(
 const unacknowledged = async (server) => (await (await fetch(`${server.api}/varz`)).json()).retry_queue;
 
 async function sendBytes(server, from, to, type, bytes) {
-  const sent = await server.send(from, to, type, null, { payload: base64(bytes), header: {}, wait: 1 });
+  const sent = await server.send(from, to, type, null, { payload: base64(bytes), header: { red_dot: 0 }, wait: 1 });
   return sent.message_idstr;
 }
 

@@ -107,7 +107,7 @@ async function talk(server, tag) {
   });
 
   await test(`rpc ${tag}: every recv has a header object`, async () => {
-    await server.send(a.uid, b.uid, PERSON, 'bare', { header: {} });
+    await server.send(a.uid, b.uid, PERSON, 'bare', { header: { red_dot: 0 } });
     assert.deepEqual((await b.recv('"bare"')).header, {});
   });
 

@@ -151,7 +151,7 @@ export class Server {
   }
 
   history(uid, channelId, channelType, more = {}) {
-    return this.post('/channel/messagesync', { login_uid: uid, channel_id: channelId,
+    return this.post('/channel/messagesync', { login_uid: uid, enforce: false, channel_id: channelId,
       channel_type: channelType, start_message_seq: 0, end_message_seq: 0, limit: 10000, pull_mode: 1, ...more });
   }
 

@@ -199,7 +199,7 @@ class Traffic:
                     self.problem("/conversation/sync of %s: %s %r %d" % (uid, c["channel_id"], seqs, c["last_msg_seq"]))
             group = rng.choice(GROUPS)
             status, answer = http_.post("/channel/messagesync", {
-                "login_uid": uid, "channel_id": group, "channel_type": 2, "start_message_seq": 0, "end_message_seq": 0,
+                "login_uid": uid, "enforce": False, "channel_id": group, "channel_type": 2, "start_message_seq": 0, "end_message_seq": 0,
                 "limit": 50, "pull_mode": 0})
             seqs = [m["message_seq"] for m in answer["messages"]] if status == 200 else []
             if status != 200 or seqs != list(range(seqs[0], seqs[0] + len(seqs))) if seqs else False:
@@ -265,7 +265,7 @@ class Traffic:
             if status != 200:
                 self.problem("event end: %d %r" % (status, answer))
             status, answer = http_.post("/channel/messagesync", {
-                "login_uid": USERS[0], "channel_id": group, "channel_type": 2, "start_message_seq": seq,
+                "login_uid": USERS[0], "enforce": False, "channel_id": group, "channel_type": 2, "start_message_seq": seq,
                 "end_message_seq": seq + 1, "limit": 1, "pull_mode": 1})
             seen = [m for m in answer["messages"] if m["message_seq"] == seq] if status == 200 else []
             if not seen or base64.b64decode(seen[0].get("stream_data") or "").decode() != text:
@@ -285,7 +285,7 @@ class Traffic:
 
     def check_page(self, http_, a, b, kind, at, messages, missing):
         status, answer = http_.post("/channel/messagesync", {
-            "login_uid": b if kind == 1 else USERS[0], "channel_id": a, "channel_type": kind, "start_message_seq": at + 1,
+            "login_uid": b if kind == 1 else USERS[0], "enforce": False, "channel_id": a, "channel_type": kind, "start_message_seq": at + 1,
             "end_message_seq": 0, "limit": 1000, "pull_mode": 1})
         if status != 200 or not answer["messages"]:
             return None

@@ -98,7 +98,7 @@ static int64_t node_call(wkim_node *n, wkim_queue *q, const struct question *a)
                           .payload = text_slice("hello") };
     int rc = a->ask == PROCESS_SEND
                  ? wkim_message_send(n, &s, q, 0)
-                 : wkim_message_last(n, text_slice("u"), s.channel_id, s.channel_type, 0, q, 0);
+                 : wkim_message_last(n, text_slice(""), s.channel_id, s.channel_type, 0, q, 0);
     if (rc != WKIM_OK)
         return rc;
     if (wkim_queue_next(q, &r, 30000) != WKIM_OK)

@@ -308,7 +308,9 @@ static void updates(Node &node)
     CHECK(vic.sync(cursor).get().messages.at(0).revoker == "una");
     static int kind = 0;
     node.on_change([](const wkim_change &c) { kind = c.kind; });
-    History(node, person("vic"), "una").remove({.seqs = {1}}).get();
+    CHECK(History(node, person("vic"), "una").remove({.seqs = {1}}).result().error().code ==
+          WKIM_EDENIED);
+    History(node, person("vic"), "una").remove({.seqs = {1}, .enforce = false}).get();
     CHECK(vic.catch_up(cursor).get().deleted.at(0) == 1);
     for (int i = 0; i < 1000 && !kind; i++)
         node.poll(std::chrono::milliseconds(10));
@@ -333,7 +335,7 @@ static void pins(Node &node)
 
 static void history(Node &node)
 {
-    History messages(node, room, "ann");
+    History messages(node, room);
     node.set_members(room, {"ann", "ben"}).get();
     CHECK(!messages.last().get());
     const Sent one = say(node, "ann", room, "1"), two = say(node, "ann", room, "2");
@@ -341,7 +343,7 @@ static void history(Node &node)
     const Selection all{.seqs = {3, 9}, .ids = {one.id}, .client_msg_nos = {two.client_msg_no}};
     CHECK(messages.find(all).get().at(2).payload == "2");
     CHECK(messages.last().get().value_or(Message{}).seq == 3 &&
-          messages.newest_own().get().own_seq == 2);
+          History(node, room, "ann").newest_own().get().own_seq == 2);
     const MessageTrace trace = messages.trace({.ids = {two.id}}).get();
     CHECK(trace.id == two.id && trace.seq == 2 && !trace.receivers.empty());
     messages.set_retention({.max_messages = 7}).get();
@@ -746,7 +748,7 @@ static void threads(Node &node)
     const ViewPage all = history_view(node, hal, {.as = "gus"}).get();
     CHECK(all.messages.size() == 1 && all.threads.at(1).count == 2 && !all.more);
     ViewQuery query{.as = "gus", .view = WKIM_VIEW_THREAD, .root_seq = 1, .start_seq = 1};
-    query.forward = query.reactions = query.enforce = true;
+    query.enforce = query.forward = query.reactions = true;
     query.limit = 1;
     const ViewPage page = history_view(node, hal, query).get();
     CHECK(page.messages.at(0).payload == "reply" && page.reactions.at(0).mine);

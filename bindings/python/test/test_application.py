@@ -79,14 +79,14 @@ class Calls(Folder):
         self.assertFalse(page.more)
 
     def test_enforced_reads_hide_what_the_user_deleted(self):
-        node, alice, bob = self.node, [wkim.ChannelPosition("alice")], {"login_uid": "bob", "enforce": True}
+        node, alice, bob = self.node, [wkim.ChannelPosition("alice")], {"login_uid": "bob"}
         self.say("deleted")
         node.conversation_delete("bob", "alice")
         self.say("shown")
         self.assertEqual(node.check_access("alice", login_uid="bob", action=wkim.Action.SEND), 2)
         for messages in (node.history("alice", **bob), node.find("alice", seqs=[1, 2], **bob),
-                         node.conversations_get("bob", alice, recents=5, enforce=True)[0].recents,
-                         node.conversations_retry("bob", alice, enforce=True)[0].recents):
+                         node.conversations_get("bob", alice, recents=5)[0].recents,
+                         node.conversations_retry("bob", alice)[0].recents):
             self.assertEqual([m.text for m in messages], ["shown"])
         with self.assertRaises(wkim.Refused) as refused:
             node.message_events("closed", "no", channel_type=GROUP, **bob)
@@ -136,7 +136,7 @@ class Calls(Folder):
         alice.mark_read(2)
         alice.revoke(message_id)
         node.delete(node.history("bob", login_uid="alice")[1])
-        node.history_delete("bob", 1, login_uid="alice")
+        node.history_delete("alice@bob", 1)
         for expected in [(kind.EDITED, 3), (kind.REACTION, 3), (kind.READ, 2), (kind.RECALLED, 3), (kind.DELETED, 2),
                          (kind.TRIMMED, 1)]:
             change = next(changes)
@@ -220,8 +220,9 @@ class Calls(Folder):
         self.assertEqual([m.text for m in found], ["one", "two", "three"])
         trace = node.trace(message_id=two.message_id)
         self.assertEqual((trace.stored.message_seq, trace.receivers.list[0].uid), (2, "bob"))
-        node.history_delete("bob", 2, login_uid="alice")
-        node.retention_set("bob", login_uid="alice", max_messages=7, max_age_s=wkim.UNLIMITED)
+        self.assertRaises(wkim.Refused, node.history_delete, "bob", 2, login_uid="alice")
+        node.history_delete("bob", 2, login_uid="alice", enforce=False)
+        node.retention_set("bob", login_uid="alice", enforce=False, max_messages=7, max_age_s=wkim.UNLIMITED)
         limits = node.retention_get("bob", login_uid="alice")
         self.assertEqual((limits.first_seq, limits.own_messages, limits.own_age_s), (3, 7, -1))
         message_id = node.new_message_id()

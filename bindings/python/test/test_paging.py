@@ -68,7 +68,7 @@ class Paging(Served):
         else:
             node.send("u1", "hi", from_uid=uid)
         node.event_put("s", "s", "stream.close", channel_type=2, event_key=uid)
-        node.updates(**READER).edit(sent.message_id, "hello again")
+        node.updates(**READER).edit(sent.message_id, "hello again", enforce=False)
         node.updates(**ROOM, login_uid=uid).react(self.first, "+")
         node.people.report(**ROOM, message_id=sent.message_id, login_uid=uid)
 

@@ -760,7 +760,7 @@ class Pages(Folder):
         with open(os.path.join(HERE, "..", "README.md"), encoding="utf-8") as f:
             programs = f.read().partition("### In FastAPI and Django")[0]  # that section has only parts of programs
         _, group, *others = re.findall(r"```python\n(.*?)```", programs, flags=re.S)
-        quiet = group.replace(", flags=Flag.RED_DOT", "")
+        quiet = group.replace('from_uid="anna"', 'from_uid="anna", flags=wkim.Flag.QUIET')
         shown = ["anna Hello\n0\n", "anna Hello\nanna Hello\n1\n", "may stop: False\n0 differences\n", "2 2\n", "You said: hello\n"]
         for program, text in zip([quiet, group, *others], shown):  # they share the data
             self.assertEqual(subprocess.check_output([sys.executable, "-c", program], cwd=self.data, text=True, timeout=LIMIT), text)

@@ -7,7 +7,7 @@ from typing import Any, AsyncIterator, Optional, Sequence
 from . import _abi
 from ._abi import ChannelName, ChannelType, ConversationSettings, Coverage, Message, Page, Unread, UnreadTotal
 from ._aio import Caller
-from ._calls import _each, _kind, _messages, _nothing, _numbers
+from ._calls import _each, _enforce, _kind, _messages, _nothing, _numbers
 from ._library import LIB, Error, fit, put, struct
 from ._results import ChannelPosition, Conversation
 
@@ -35,44 +35,44 @@ def _positions(channels: Sequence[ChannelPosition]) -> Any:
     return out
 
 
-def _change(uid: str, channel_id: str, channel_type: int, enforce: bool, **members: Any) -> Any:
+def _change(uid: str, channel_id: str, channel_type: int, enforce: Optional[bool], **members: Any) -> Any:
     return ctypes.byref(struct(_abi.ConversationChangeC, uid=put(uid), channel_id=put(channel_id),
-                               channel_type=_kind(channel_type), enforce=int(enforce), **members))
+                               channel_type=_kind(channel_type), enforce=_enforce(enforce), **members))
 
 
 class ConversationCalls(Caller):
     async def conversations(self, uid: str, *, only_unread: bool = False, recents: int = 1, version: int = 0,
                             known: Sequence[ChannelPosition] = (), exclude_types: Sequence[int] = (), page: int = 0,
-                            page_size: int = 100, enforce: bool = False) -> list[Conversation]:
+                            page_size: int = 100, enforce: Optional[bool] = None) -> list[Conversation]:
         """The chats of uid, newest first, each with up to `recents` messages.
 
         version and known leave out what a client already has.  Pages count from 1, and 0 means all."""
         request = struct(_abi.ConversationQueryC, uid=put(uid), only_unread=int(only_unread), recents=recents,
                          version=version, last_msg_seqs=_positions(known), n_last_msg_seqs=len(known),
                          exclude_types=_numbers("exclude_types", ctypes.c_uint8, exclude_types),
-                         n_exclude_types=len(exclude_types), page=page, page_size=page_size, enforce=int(enforce))
+                         n_exclude_types=len(exclude_types), page=page, page_size=page_size, enforce=_enforce(enforce))
         return await self._call(_conversations, LIB.wkim_conversation_sync, ctypes.byref(request))
 
     async def conversations_get(self, uid: str, channels: Sequence[ChannelPosition], *,
-                                recents: int = 1, enforce: bool = False) -> list[Conversation]:
+                                recents: int = 1, enforce: Optional[bool] = None) -> list[Conversation]:
         """One conversation for each channel, in this order.  Unknown ones are empty."""
-        if enforce and channels:
+        if channels:
             request = struct(_abi.ConversationQueryC, uid=put(uid), channels=_positions(channels),
-                             n_channels=len(channels), recents=recents, enforce=1)
+                             n_channels=len(channels), recents=recents, enforce=_enforce(enforce))
             return await self._call(_conversations, LIB.wkim_conversation_sync, ctypes.byref(request))
         return await self._call(_conversations, LIB.wkim_conversation_sync_channels, put(uid), _positions(channels),
                                 len(channels), recents)
 
     async def conversation_changes(self, uid: str, *, cursor: str = "", coverage_ms: int = 0,
                                    limit: int = 100,
-                                   enforce: bool = False) -> tuple[list[Conversation], Page, Coverage]:
+                                   enforce: Optional[bool] = None) -> tuple[list[Conversation], Page, Coverage]:
         """One page of the conversations that changed since an earlier Coverage, deleted ones included."""
         request = struct(_abi.ConversationPageC, uid=put(uid), cursor=put(cursor), coverage_ms=coverage_ms, limit=limit,
-                         enforce=int(enforce))
+                         enforce=_enforce(enforce))
         return await self._call(_changes, LIB.wkim_conversation_list, ctypes.byref(request))
 
     async def iter_conversations(self, uid: str, *, page_size: int = 100,
-                                 enforce: bool = False) -> AsyncIterator[Conversation]:
+                                 enforce: Optional[bool] = None) -> AsyncIterator[Conversation]:
         """All chats of uid, in an order that new messages do not change.  EAGAIN: one cannot be read now."""
         page = Page(cursor="", more=1)
         while page.more:
@@ -84,11 +84,11 @@ class ConversationCalls(Caller):
                     yield one
 
     async def conversations_retry(self, uid: str, channels: Sequence[ChannelPosition], *,
-                                  enforce: bool = False) -> list[Conversation]:
+                                  enforce: Optional[bool] = None) -> list[Conversation]:
         """Reads again what conversation_changes gave as UNRESOLVED."""
-        if enforce and channels:
+        if channels:
             request = struct(_abi.ConversationPageC, uid=put(uid), channels=_positions(channels),
-                             n_channels=len(channels), enforce=1)
+                             n_channels=len(channels), enforce=_enforce(enforce))
             return await self._call(_conversations, LIB.wkim_conversation_list, ctypes.byref(request))
         return await self._call(_conversations, LIB.wkim_conversation_retry, put(uid), _positions(channels),
                                 len(channels))
@@ -103,14 +103,14 @@ class ConversationCalls(Caller):
         return await self._call(lambda r: _abi.read_unread(LIB.wkim_reply_unread(r)), LIB.wkim_conversation_unread,
                                 put(uid))
 
-    async def unread_total(self, uid: str, *, enforce: bool = False) -> UnreadTotal:
+    async def unread_total(self, uid: str, *, enforce: Optional[bool] = None) -> UnreadTotal:
         """The unread messages outside and inside muted conversations."""
         return await self._call(lambda r: _abi.read_unread_total(LIB.wkim_reply_unread_total(r)),
-                                LIB.wkim_conversation_unread_total, put(uid), int(enforce))
+                                LIB.wkim_conversation_unread_total, put(uid), _enforce(enforce))
 
     async def conversation_configure(self, uid: str, channel_id: str, *, channel_type: int = ChannelType.PERSON,
                                      mute_until: Optional[int] = None, pinned: Optional[bool] = None,
-                                     extra: Optional[str] = None, enforce: bool = False) -> None:
+                                     extra: Optional[str] = None, enforce: Optional[bool] = None) -> None:
         """Changes the settings that are given.  mute_until is a Unix time in seconds, 0 (off) or MUTE_ALWAYS."""
         field = _abi.ConversationField
         given = {field.MUTE: mute_until, field.PIN: pinned, field.EXTRA: extra}
@@ -119,29 +119,29 @@ class ConversationCalls(Caller):
         await self._call(_nothing, LIB.wkim_conversation_configure, change)
 
     async def conversation_settings(self, uid: str, channels: Sequence[ChannelPosition], *,
-                                    enforce: bool = False) -> list[ConversationSettings]:
+                                    enforce: Optional[bool] = None) -> list[ConversationSettings]:
         """The settings of each channel, in this order."""
         request = struct(_abi.ConversationQueryC, uid=put(uid), channels=_positions(channels), n_channels=len(channels),
-                         enforce=int(enforce))
+                         enforce=_enforce(enforce))
         read = _each(LIB.wkim_reply_conversation_settings, _abi.read_conversation_settings)
         return await self._call(read, LIB.wkim_conversation_sync, ctypes.byref(request)) if channels else []
 
     async def conversation_mentions(self, uid: str, channels: Sequence[ChannelPosition], *,
-                                    enforce: bool = False) -> list[int]:
+                                    enforce: Optional[bool] = None) -> list[int]:
         """For each channel, the message_seq of the first unread message that mentions the user, or 0."""
         request = struct(_abi.ConversationQueryC, uid=put(uid), channels=_positions(channels), n_channels=len(channels),
-                         enforce=int(enforce))
+                         enforce=_enforce(enforce))
         read = _each(LIB.wkim_reply_conversation_mention, lambda at: _abi.read_mention(at).message_seq if at else 0)
         return await self._call(read, LIB.wkim_conversation_sync, ctypes.byref(request)) if channels else []
 
     async def conversation_read(self, uid: str, channel_id: str, message_seq: int, *,
-                                channel_type: int = ChannelType.PERSON, enforce: bool = False) -> None:
+                                channel_type: int = ChannelType.PERSON, enforce: Optional[bool] = None) -> None:
         """Marks the messages up to message_seq as read, and advances the receipt where the channel has receipts."""
         await self._call(_nothing, LIB.wkim_conversation_read,
                          _change(uid, channel_id, channel_type, enforce, message_seq=message_seq))
 
     async def conversation_clear(self, uid: str, channel_id: str, message_seq: int, *,
-                                 channel_type: int = ChannelType.PERSON, enforce: bool = False) -> None:
+                                 channel_type: int = ChannelType.PERSON, enforce: Optional[bool] = None) -> None:
         """Hides the messages up to message_seq from uid.  The conversation stays listed."""
         await self._call(_nothing, LIB.wkim_conversation_clear,
                          _change(uid, channel_id, channel_type, enforce, message_seq=message_seq))

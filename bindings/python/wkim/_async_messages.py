@@ -12,7 +12,7 @@ from ._abi import Action, ChannelType, Deleted, Err, Flag, History, Message, Sen
 from ._aio import Caller, current, repeating
 from ._async_streams import StreamWriter
 from ._batch import read_sent
-from ._calls import _json, _kind, _messages, _nothing, _numbers, _slices
+from ._calls import _chat, _enforce, _json, _kind, _messages, _nothing, _numbers, _slices
 from ._closing import answering
 from ._extras import SYSTEM_UID, Payload, encode
 from ._library import LIB, Error, put, put_bytes, struct
@@ -23,11 +23,11 @@ from ._views import ViewPage, read_view
 
 
 def _selection(channel_id: str, channel_type: int, login_uid: str, seqs: Sequence[int], ids: Sequence[int],
-               client_msg_nos: Sequence[str], enforce: bool = False) -> Any:
+               client_msg_nos: Sequence[str], enforce: Optional[bool] = None) -> Any:
     return ctypes.byref(struct(
         _abi.MessageFindC, login_uid=put(login_uid), channel_id=put(channel_id), channel_type=_kind(channel_type),
         seqs=_numbers("message_seq", ctypes.c_uint64, seqs), n_seqs=len(seqs),
-        ids=_numbers("message_id", ctypes.c_int64, ids), n_ids=len(ids), enforce=int(enforce),
+        ids=_numbers("message_id", ctypes.c_int64, ids), n_ids=len(ids), enforce=_enforce(enforce),
         client_msg_nos=_slices(client_msg_nos, "client_msg_nos"), n_client_msg_nos=len(client_msg_nos)))
 
 
@@ -104,14 +104,14 @@ class MessageCalls(Caller):
     async def message_events(self, channel_id: str, client_msg_no: str, *, from_uid: str = "",
                              channel_type: int = ChannelType.PERSON, event_key: str = "", after_seq: int = 0,
                              include_private: bool = False, login_uid: str = "",
-                             enforce: bool = False) -> list[MessageEvent]:
+                             enforce: Optional[bool] = None) -> list[MessageEvent]:
         """The newest state of each lane of a message, or of the lane event_key."""
         found: list[MessageEvent] = []
         while True:
             request = struct(_abi.EventRangeC, channel_id=put(channel_id), from_uid=put(from_uid),
                              client_msg_no=put(client_msg_no), event_key=put(event_key), from_seq=after_seq,
                              channel_type=_kind(channel_type), include_private=int(include_private),
-                             login_uid=put(login_uid), enforce=int(enforce))
+                             login_uid=put(login_uid), enforce=_enforce(enforce))
             page = await self._call(_json, LIB.wkim_event_sync, ctypes.byref(request))
             found += [from_json(MessageEvent, event) for event in page["events"]]
             if not page["more"]:
@@ -121,21 +121,21 @@ class MessageCalls(Caller):
     async def history_view(self, channel_id: str, view: int = View.MAIN, *, root_seq: int = 0, login_uid: str = "",
                            channel_type: int = ChannelType.PERSON, start_seq: int = 0, end_seq: int = 0,
                            limit: int = 100, forward: bool = False, reactions: bool = False,
-                           enforce: bool = False) -> ViewPage:
+                           enforce: Optional[bool] = None) -> ViewPage:
         """One page of the main view, of the thread of root_seq, or of the pinned messages; the range is as in `history`.
 
         To reply in a thread, send with topic=f"re:{root.message_seq}"."""
-        if not login_uid and _kind(channel_type) == ChannelType.PERSON:
+        if not login_uid and _kind(channel_type) == ChannelType.PERSON and "@" not in channel_id:
             raise Error(Err.EINVAL, f"login_uid is empty: say who has this chat with {channel_id!r}")
         request = struct(_abi.MessageRangeC, login_uid=put(login_uid), channel_id=put(channel_id),
                          channel_type=_kind(channel_type), view=view, root_seq=root_seq, start_seq=start_seq,
                          end_seq=end_seq, limit=limit, pull_up=int(forward), with_threads=1,
-                         with_reactions=int(reactions), enforce=int(enforce))
+                         with_reactions=int(reactions), enforce=_enforce(enforce))
         return await self._call(read_view, LIB.wkim_message_sync, ctypes.byref(request))
 
     async def find(self, channel_id: str, *, login_uid: str = "", channel_type: int = ChannelType.PERSON,
                    seqs: Sequence[int] = (), ids: Sequence[int] = (),
-                   client_msg_nos: Sequence[str] = (), enforce: bool = False) -> list[Message]:
+                   client_msg_nos: Sequence[str] = (), enforce: Optional[bool] = None) -> list[Message]:
         """Messages of one channel in the order asked for.  Missing ones are left out."""
         return await self._call(_messages, LIB.wkim_message_get,
                                 _selection(channel_id, channel_type, login_uid, seqs, ids, client_msg_nos, enforce))
@@ -151,10 +151,10 @@ class MessageCalls(Caller):
         await self._call(_nothing, LIB.wkim_token_check, put(uid), put(token), device_flag)
 
     async def trace(self, *, message_id: int = 0, client_msg_no: str = "", channel_id: str = "", login_uid: str = "",
-                    channel_type: int = ChannelType.PERSON) -> Trace:
+                    channel_type: int = ChannelType.PERSON, enforce: Optional[bool] = None) -> Trace:
         """What became of a message, or ENOTFOUND.  Without channel_id only recent messages are found."""
         selection = _selection(channel_id, channel_type, login_uid, (), [message_id] if message_id else [],
-                               [client_msg_no] if client_msg_no else [])
+                               [client_msg_no] if client_msg_no else [], enforce)
         return await self._call(_trace, LIB.wkim_message_trace, selection)
 
     async def pin(self, channel_id: str, message_id: int, on: bool = True, *,
@@ -164,19 +164,21 @@ class MessageCalls(Caller):
             _abi.PinC, channel_id=put(channel_id), channel_type=_kind(channel_type), message_id=message_id, on=int(on))))
 
     async def history_delete(self, channel_id: str, through_seq: int, *, login_uid: str = "",
-                             channel_type: int = ChannelType.PERSON) -> Deleted:
-        """Deletes all messages up to and including through_seq, for everybody."""
+                             channel_type: int = ChannelType.PERSON, enforce: Optional[bool] = None) -> Deleted:
+        """Deletes all messages up to and including through_seq, for everybody.  No user may do that, or set limits:
+        name a direct chat "a@b", or give enforce=False."""
         return await self._call(lambda r: _abi.read_deleted(LIB.wkim_reply_deleted(r)), LIB.wkim_history_delete,
-                                put(login_uid), put(channel_id), _kind(channel_type), through_seq)
+                                *_chat(login_uid, channel_id, channel_type, enforce), through_seq)
 
     async def retention_set(self, channel_id: str, *, login_uid: str = "", channel_type: int = ChannelType.PERSON,
-                            max_age_s: int = 0, max_messages: int = 0, max_bytes: int = 0) -> None:
+                            max_age_s: int = 0, max_messages: int = 0, max_bytes: int = 0,
+                            enforce: Optional[bool] = None) -> None:
         """Limits the history of one channel.  0 means the node's retention.* key, and UNLIMITED no limit."""
         limits = struct(_abi.LimitsC, max_age_s=max_age_s, max_messages=max_messages, max_bytes=max_bytes)
-        await self._call(_nothing, LIB.wkim_limits_set, put(login_uid), put(channel_id), _kind(channel_type),
+        await self._call(_nothing, LIB.wkim_limits_set, *_chat(login_uid, channel_id, channel_type, enforce),
                          ctypes.byref(limits))
 
     async def retention_get(self, channel_id: str, *, login_uid: str = "",
-                            channel_type: int = ChannelType.PERSON) -> History:
+                            channel_type: int = ChannelType.PERSON, enforce: Optional[bool] = None) -> History:
         return await self._call(lambda r: _abi.read_history(LIB.wkim_reply_history(r)), LIB.wkim_limits_get,
-                                put(login_uid), put(channel_id), _kind(channel_type))
+                                *_chat(login_uid, channel_id, channel_type, enforce))

@@ -60,3 +60,22 @@ def _owned_text(node: Native, function: Any) -> str:
         return ctypes.string_at(text.value or 0).decode("utf-8", "replace")
     finally:
         LIB.wkim_text_free(text)
+
+
+def _enforce(enforce: Optional[bool]) -> int:
+    """By default a call has the rights of the user whom it names.  True needs a user, and False is the back-end."""
+    if enforce is None:
+        return 0
+    return 1 if enforce else _abi.ENFORCE_OFF
+
+
+def _chat(login_uid: str, channel_id: str, channel_type: int, enforce: Optional[bool]) -> tuple[Any, Any, int]:
+    """The first arguments of a call that has no `enforce` in C, where the back-end names no user."""
+    kind = _kind(channel_type)
+    if enforce and not login_uid:
+        raise Error(_abi.Err.EINVAL, "enforce needs login_uid")
+    if _enforce(enforce) != _abi.ENFORCE_OFF:
+        return put(login_uid), put(channel_id), kind
+    if login_uid and kind in (_abi.ChannelType.PERSON, _abi.ChannelType.AGENT) and "@" not in channel_id:
+        channel_id = f"{login_uid}@{channel_id}"
+    return put(""), put(channel_id), kind

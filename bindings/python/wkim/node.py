@@ -35,7 +35,7 @@ from ._async_updates import Updates as Updates
 from ._async_users import UserCalls
 from ._backup import backup_of, warn_of_left_out
 from ._batch import Outgoing
-from ._calls import _each, _json, _kind, _messages, _nothing, _owned_text, _page, _slices
+from ._calls import _chat, _each, _enforce, _json, _kind, _messages, _nothing, _owned_text, _page, _slices
 from ._discovery import Provider
 from ._extras import SYSTEM_UID as SYSTEM_UID
 from ._extras import Payload
@@ -387,11 +387,11 @@ class Node(MessageCalls, ConversationCalls, UserCalls, FileCalls, ErasureCalls, 
 
     async def history(self, channel_id: str, *, login_uid: str = "", channel_type: int = ChannelType.PERSON,
                       start_seq: int = 0, end_seq: int = 0, limit: int = 100, forward: bool = False,
-                      enforce: bool = False) -> list[Message]:
+                      enforce: Optional[bool] = None) -> list[Message]:
         """Messages by rising number: the newest ones; with start_seq those up to it, or forward from it.
 
-        With enforce, here and in other reads, only what the user may read."""
-        if not login_uid and _kind(channel_type) == ChannelType.PERSON:
+        A call that names a user has that user's rights, here and elsewhere, unless enforce is False."""
+        if not login_uid and _kind(channel_type) == ChannelType.PERSON and "@" not in channel_id:
             raise Error(Err.EINVAL, "login_uid is empty: say who has this chat with %r" % channel_id)
         forward = forward and bool(start_seq or end_seq)
         limit = limit if limit > 0 else _abi.SYNC_LIMIT_DEFAULT
@@ -399,7 +399,7 @@ class Node(MessageCalls, ConversationCalls, UserCalls, FileCalls, ErasureCalls, 
         while True:  # the library cuts a page at 32 MiB
             request = struct(_abi.MessageRangeC, login_uid=put(login_uid), channel_id=put(channel_id),
                              start_seq=start_seq, end_seq=end_seq, limit=limit - len(found), pull_up=int(forward),
-                             channel_type=_kind(channel_type), enforce=int(enforce))
+                             channel_type=_kind(channel_type), enforce=_enforce(enforce))
             part, page = await self._call(_page(_messages), LIB.wkim_message_sync, ctypes.byref(request))
             found = found + part if forward else part + found
             if not page.more or not part or len(found) >= limit:
@@ -410,7 +410,7 @@ class Node(MessageCalls, ConversationCalls, UserCalls, FileCalls, ErasureCalls, 
 
     async def iter_history(self, channel_id: str, *, login_uid: str = "", channel_type: int = ChannelType.PERSON,
                            after_seq: int = 0, newest_first: bool = False, page_size: int = 100,
-                           enforce: bool = False) -> AsyncIterator[Message]:
+                           enforce: Optional[bool] = None) -> AsyncIterator[Message]:
         """All messages above after_seq, read page by page."""
         start = 0 if newest_first else after_seq + 1
         while page := await Node.history(self, channel_id, login_uid=login_uid, channel_type=channel_type,
@@ -427,8 +427,8 @@ class Node(MessageCalls, ConversationCalls, UserCalls, FileCalls, ErasureCalls, 
         fit("message_id", message.message_id, ctypes.c_int64)
         ids = (ctypes.c_int64 * 1)(message.message_id)
         channel_id, login_uid = locate(message)
-        request = struct(_abi.MessageFindC, channel_id=put(channel_id), login_uid=put(login_uid), ids=ids, n_ids=1,
-                         channel_type=message.channel_type)
+        _, stored_id, _ = _chat(login_uid, channel_id, message.channel_type, False)
+        request = struct(_abi.MessageFindC, channel_id=stored_id, ids=ids, n_ids=1, channel_type=message.channel_type)
         return await self._call(lambda r: _abi.read_deleted(LIB.wkim_reply_deleted(r)), LIB.wkim_message_delete,
                                 ctypes.byref(request))
 

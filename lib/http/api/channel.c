@@ -111,6 +111,8 @@ static void channel_on_info(struct wk_http_call *c, const wkim_reply *reply)
     if (info->flags & (WKIM_CHANNEL_FLAG_HISTORY_ALL | WKIM_CHANNEL_FLAG_HISTORY_JOINED))
         wk_jsonbuf_member_cstr(&b, "history",
                                info->flags & WKIM_CHANNEL_FLAG_HISTORY_ALL ? "all" : "joined");
+    if (wk_req_query_u8(r, "channel_type") == WKIM_CHANNEL_INFO)
+        channel_put_flag(&b, "open", info->flags, WKIM_CHANNEL_FLAG_ALLOW_STRANGER);
     const wkim_room room = wk_reply_room_settings(reply);
     if (room.open || room.slow_mode) {
         wk_jsonbuf_member_u64(&b, "open", room.open != 0);

@@ -2,6 +2,7 @@
 
 #include "http/answer.h"
 #include "http/api/coded.h"
+#include "http/api/enforce.h"
 #include "http/route.h"
 #include "http/text.h"
 #include "node/flags.h"
@@ -117,9 +118,12 @@ bool wk_channel_history_ready(struct wk_req *r, const struct wk_channel_body *b)
 {
     const int open = body_setting(b, b->open), slow_mode = body_setting(b, b->slow_mode);
     const int rc = open > 0 || slow_mode > 0 ? wk_room_check(wk_req_node(r), open, slow_mode) : 0;
+    const bool is_flag = json_is_integer(b->open) && (uint64_t)json_integer_value(b->open) <= 1;
 
     if (rc == WKIM_EINVAL)
         wk_answer_error(r, wkim_last_error()->text);
+    else if (b->channel_type == WKIM_CHANNEL_INFO && b->open && !json_is_null(b->open) && !is_flag)
+        wk_answer_error(r, "open must be 0 or 1");
     else if (b->history.n && !body_history_flag(b->history))
         wk_answer_error(r, "history must be all, joined or default");
     else if (rc != WKIM_OK)
@@ -149,13 +153,22 @@ const char *wk_channel_specs_problem(const struct wk_channel_body *b)
                : NULL;
 }
 
+/* `open` of an info channel is its flag allow_stranger. */
+static bool body_sets_open_info(const struct wk_channel_body *b)
+{
+    return b->channel_type == WKIM_CHANNEL_INFO && json_is_integer(b->open);
+}
+
 static uint32_t body_flags(const struct wk_channel_body *b)
 {
+    const bool allows_strangers =
+        body_sets_open_info(b) ? json_integer_value(b->open) == 1 : b->allow_stranger == 1;
+
     return (b->ban == 1 ? WKIM_CHANNEL_FLAG_BAN : 0u) |
            (b->disband == 1 ? WKIM_CHANNEL_FLAG_DISBAND : 0u) |
            (b->send_ban == 1 ? WKIM_CHANNEL_FLAG_SEND_BAN : 0u) |
            (b->large == 1 ? WKIM_CHANNEL_FLAG_LARGE : 0u) |
-           (b->allow_stranger == 1 ? WKIM_CHANNEL_FLAG_ALLOW_STRANGER : 0u) |
+           (allows_strangers ? WKIM_CHANNEL_FLAG_ALLOW_STRANGER : 0u) |
            body_history_flag(b->history);
 }
 
@@ -183,6 +196,8 @@ int wk_channel_body_set(struct wk_req *r, const struct wk_channel_body *b, const
                 body_if_omitted(json, "send_ban", WKIM_CHANNEL_FLAG_SEND_BAN) |
                 body_if_omitted(json, "large", WKIM_CHANNEL_FLAG_LARGE) |
                 body_if_omitted(json, "allow_stranger", WKIM_CHANNEL_FLAG_ALLOW_STRANGER);
+    if (body_sets_open_info(b))
+        keep &= ~(uint64_t)WKIM_CHANNEL_FLAG_ALLOW_STRANGER;
     /* A request that clears disband without naming it asks for a new channel, not the old one. */
     if (keeps && body_if_omitted(json, "disband", WKIM_CHANNEL_FLAG_DISBAND) & ~keep)
         keep |= WK_KEEP_NOTHING_DELETED;
@@ -213,9 +228,7 @@ const struct wk_field wk_find_fields[WK_FIND_FIELDS] = {
     F(enforce, BOOL),
 };
 #undef F
-/* Deleting takes no `enforce`. */
-const struct wk_body wk_body_message_find = {"searchMessagesReq", wk_find_fields,
-                                             WK_FIND_FIELDS - 1};
+WK_BODY(message_find, "searchMessagesReq", wk_find_fields);
 WK_BODY(messages_read, "searchMessagesReq", wk_find_fields);
 
 size_t wk_find_body_names(const struct wk_find_body *b)
@@ -229,7 +242,7 @@ wkim_message_find wk_find_body_of(const struct wk_find_body *b)
                                .login_uid = b->login_uid,
                                .channel_id = b->channel_id,
                                .channel_type = b->channel_type,
-                               .enforce = json_is_true(b->enforce),
+                               .enforce = wk_enforce_value(b->enforce),
                                .seqs = b->message_seqs.u.u64,
                                .n_seqs = b->message_seqs.n,
                                .ids = b->message_ids.u.i64,

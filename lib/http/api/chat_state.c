@@ -46,7 +46,8 @@ static int state_ask(struct wk_chat_state *s, size_t part)
         const wkim_updates_query query = { .size = sizeof(query),
                                            .login_uid = s->chat.uid,
                                            .channel_id = s->chat.channel_id,
-                                           .channel_type = s->chat.channel_type };
+                                           .channel_type = s->chat.channel_type,
+                                           .enforce = WKIM_ENFORCE_OFF };
 
         return wkim_updates_sync(node, &query, queue, tag);
     }
@@ -56,7 +57,7 @@ static int state_ask(struct wk_chat_state *s, size_t part)
                                           .uid = s->chat.uid,
                                           .channels = &chat,
                                           .n_channels = 1,
-                                          .enforce = s->chat.enforce };
+                                          .enforce = s->chat.enforce ? 1 : WKIM_ENFORCE_OFF };
 
     return wkim_conversation_list(node, &page, queue, tag);
 }

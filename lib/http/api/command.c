@@ -1,5 +1,6 @@
 /* Commands for users who were away: /message/sync, /message/syncack, /message/cmd/bind, unbind. */
 #include "http/answer.h"
+#include "http/api/enforce.h"
 #include "http/api/many.h"
 #include "http/decode.h"
 #include "http/message_json.h"
@@ -24,6 +25,7 @@ struct cmd_body {
     struct wk_strs uids, subscribers;
     int64_t limit;
     uint64_t message_seq, last_message_seq;
+    const json_t *enforce;
     uint8_t channel_type;
 };
 
@@ -32,6 +34,7 @@ static const struct wk_field sync_fields[] = {
     F(uid, STR),
     F(limit, I64),
     F(message_seq, U64),
+    F(enforce, BOOL),
 };
 static const struct wk_field ack_fields[] = {
     F(uid, STR),
@@ -95,11 +98,13 @@ void wk_api_cmd_sync(struct wk_req *r)
         wk_answer_error(r, "limit不能为负数！");
         return;
     }
+    if (!wk_enforce_choose(r, WK_ENFORCE_V2_READ, &b->enforce, b->uid))
+        return;
     uint32_t limit = b->limit > LIMIT_MAX ? LIMIT_MAX : (uint32_t)b->limit;
 
     wk_req_call(&r->call, command_on_commands,
-                (r->user.n ? wk_commands_as : wkim_command_sync)(
-                    wk_req_node(r), b->uid, limit, wk_req_queue(r), WKIM_TAG(&r->call)));
+                wk_commands_sync(wk_req_node(r), b->uid, limit, json_is_true(b->enforce),
+                                 wk_req_queue(r), WKIM_TAG(&r->call)));
 }
 
 void wk_api_cmd_syncack(struct wk_req *r)

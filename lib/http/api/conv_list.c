@@ -156,13 +156,12 @@ static void conv_on_list(struct wk_http_call *c, const wkim_reply *reply)
 }
 
 /* These routes answer even while a slot does not, so its profiles are optional. */
-static bool conv_ready(struct wk_req *r, struct list_body *b)
+static bool conv_ready(struct wk_req *r, const struct list_body *b)
 {
     const struct wk_conv_profiles profiles = { .wanted = json_is_true(b->include_profiles),
                                                .optional = true };
 
-    return wk_enforce_by_default(r, &b->enforce, b->uid) &&
-           wk_conv_extras_begin(r, &profiles);
+    return wk_conv_extras_begin(r, &profiles);
 }
 
 /* NULL: the request is answered. */
@@ -202,7 +201,7 @@ void wk_api_conversation_list(struct wk_req *r)
     }
     const wkim_conversation_page page = {.size = sizeof(page),
                                          .uid = b.uid,
-                                         .enforce = json_is_true(b.enforce),
+                                         .enforce = wk_enforce_value(b.enforce),
                                          .cursor = b.cursor,
                                          .coverage_ms = (uint64_t)b.completed_coverage,
                                          .limit = (uint32_t)b.limit};
@@ -259,7 +258,7 @@ void wk_api_conversation_retry(struct wk_req *r)
     wkim_channel_pos *p = wk_channel_positions(r, &b.channels);
     const wkim_conversation_page page = {.size = sizeof(page), .uid = b.uid, .channels = p,
                                          .n_channels = b.channels.n,
-                                         .enforce = json_is_true(b.enforce)};
+                                         .enforce = wk_enforce_value(b.enforce)};
     struct wk_http_call *call = p ? conv_call(r, &b) : NULL;
 
     if (call)

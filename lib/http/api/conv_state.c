@@ -2,6 +2,7 @@
 #include "http/answer.h"
 #include "http/api/chat_state.h"
 #include "http/api/coded.h"
+#include "http/api/enforce.h"
 #include "http/decode.h"
 #include "http/route.h"
 
@@ -80,14 +81,14 @@ static void state_change(struct wk_req *r, change_fn *call, bool needs_seq)
         !wk_coded_require(r, !needs_seq || b.message_seq.present, "message_seq is required"))
         return;
     wk_chat_state_choose(&x->after, &b.include_state, WK_STATE_CONVERSATION + 1);
-    x->chat = (struct wk_chat){ b.uid, b.channel_id, b.channel_type, json_is_true(b.enforce) };
+    x->chat = (struct wk_chat){ b.uid, b.channel_id, b.channel_type, !json_is_false(b.enforce) };
     const bool mutes = b.mute_until != MUTE_ABSENT;
     const wkim_conversation_change change = {
         .size = sizeof(change),
         .uid = b.uid,
         .channel_id = b.channel_id,
         .channel_type = b.channel_type,
-        .enforce = json_is_true(b.enforce),
+        .enforce = wk_enforce_value(b.enforce),
         .message_seq = b.message_seq.value,
         .fields = (uint8_t)((mutes ? WKIM_CONVERSATION_MUTE : 0) |
                             (b.pinned ? WKIM_CONVERSATION_PIN : 0) |
@@ -137,6 +138,7 @@ void wk_api_conversation_unread(struct wk_req *r)
 
     if (wk_decode_object(r, r->route->body, &b) == WKIM_OK)
         wk_coded_call(r, state_on_total,
-                      wkim_conversation_unread_total(wk_req_node(r), b.uid, json_is_true(b.enforce),
-                                                     wk_req_queue(r), WKIM_TAG(&r->call)));
+                      wkim_conversation_unread_total(wk_req_node(r), b.uid,
+                                                     wk_enforce_value(b.enforce), wk_req_queue(r),
+                                                     WKIM_TAG(&r->call)));
 }

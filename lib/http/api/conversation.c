@@ -9,6 +9,7 @@
 #include "http/route.h"
 #include "http/text.h"
 #include "node/catch_up.h"
+#include "node/client.h"
 
 #include <stddef.h>
 
@@ -32,6 +33,7 @@ struct channel_body {
     wkim_slice uid, channel_id;
     int64_t unread;
     uint32_t message_seq; /* ignored: the newest message counts */
+    const json_t *enforce;
     uint8_t channel_type;
 };
 
@@ -63,12 +65,20 @@ static const struct wk_field clear_fields[] = {
     F(channel_id, STR),
     F(channel_type, U8),
     F(message_seq, U32),
+    F(enforce, BOOL),
 };
 static const struct wk_field unread_fields[] = {
     F(uid, STR),
     F(channel_id, STR),
     F(channel_type, U8),
     F(unread, I64),
+    F(enforce, BOOL),
+};
+static const struct wk_field activate_fields[] = {
+    F(uid, STR),
+    F(channel_id, STR),
+    F(channel_type, U8),
+    F(enforce, BOOL),
 };
 static const struct wk_field uid_fields[] = {F(uid, STR)};
 #undef F
@@ -76,6 +86,7 @@ WK_BODY(conversation_sync, "syncUserConversationReq", sync_fields);
 WK_BODY(conversation_sync_channels, "syncByChannelsReq", sync_channels_fields);
 WK_BODY(conversation_uid, "conversationChannelsReq", uid_fields);
 WK_BODY(conversation_name, "conversationReq", channel_fields);
+WK_BODY(conversation_activate, "conversationReq", activate_fields);
 WK_BODY(clear_unread, "clearConversationUnreadReq", clear_fields);
 WK_BODY(set_unread, "setUnreadReq", unread_fields);
 
@@ -174,13 +185,14 @@ void wk_api_conversation_sync(struct wk_req *r)
 
     if (!wk_epoch_ready(r))
         return;
-    if (wk_decode_object(r, &wk_body_conversation_sync, &b) != WKIM_OK ||
-        !wk_enforce_by_default(r, &b.enforce, b.uid))
+    if (wk_decode_object(r, &wk_body_conversation_sync, &b) != WKIM_OK)
         return;
     if (b.uid.n == 0) {
         wk_answer_error(r, UID_EMPTY);
         return;
     }
+    if (!wk_enforce_choose(r, WK_ENFORCE_V2_READ, &b.enforce, b.uid))
+        return;
     const struct wk_sync_options how = { .catch_up = r->user.n != 0,
                                          .partial = json_is_true(b.allow_partial) };
 
@@ -198,7 +210,7 @@ void wk_api_conversation_sync(struct wk_req *r)
     const wkim_conversation_query q = {
         .size = sizeof(q),
         .uid = b.uid,
-        .enforce = json_is_true(b.enforce),
+        .enforce = wk_enforce_value(b.enforce),
         .version = b.version,
         .last_msg_seqs = positions,
         .n_last_msg_seqs = (size_t)n,
@@ -223,13 +235,14 @@ void wk_api_conversation_sync_channels(struct wk_req *r)
 {
     struct sync_body b = {0};
 
-    if (wk_decode_object(r, &wk_body_conversation_sync_channels, &b) != WKIM_OK ||
-        !wk_enforce_ready(r, json_is_true(b.enforce), b.uid))
+    if (wk_decode_object(r, &wk_body_conversation_sync_channels, &b) != WKIM_OK)
         return;
     if (b.uid.n == 0) {
         wk_answer_error(r, UID_EMPTY);
         return;
     }
+    if (!wk_enforce_choose(r, WK_ENFORCE_V2_READ, &b.enforce, b.uid))
+        return;
     if (b.channels.n == 0) {
         wk_answer_error(r, "channels cannot be empty");
         return;
@@ -244,10 +257,10 @@ void wk_api_conversation_sync_channels(struct wk_req *r)
     const wkim_conversation_query q = {
         .size = sizeof(q), .uid = b.uid, .channels = p, .n_channels = b.channels.n,
         .recents = (uint32_t)(count > MSG_COUNT_MAX ? MSG_COUNT_MAX : count),
-        .enforce = json_is_true(b.enforce)
+        .enforce = wk_enforce_value(b.enforce)
     };
     const struct wk_conv_profiles profiles = { .wanted = json_is_true(b.include_profiles),
-                                               .reader = q.enforce ? b.uid : (wkim_slice){ 0 } };
+                                               .reader = q.enforce == 1 ? b.uid : WK_LIT("") };
 
     if (!wk_conv_extras_begin(r, &profiles))
         return;
@@ -306,29 +319,45 @@ static int conversation_check_channel(struct wk_req *r, const char *uid_text,
     return WKIM_OK;
 }
 
-void wk_api_clear_unread(struct wk_req *r)
+/* False: the request has been answered. */
+static bool conversation_read_move(struct wk_req *r, const char *uid_text,
+                                   enum wk_enforce_route route, struct wk_conversation_move *out)
 {
     struct channel_body b = {0};
 
-    if (wk_decode_object(r, &wk_body_clear_unread, &b) != WKIM_OK ||
-        conversation_check_channel(r, UID_EMPTY, &b) != WKIM_OK)
-        return;
-    wk_req_call(&r->call, wk_answer_ok_if_gone,
-                wkim_conversation_clear_unread(wk_req_node(r), b.uid, b.channel_id, b.channel_type,
-                                               wk_req_queue(r), WKIM_TAG(&r->call)));
+    if (wk_decode_object(r, r->route->body, &b) != WKIM_OK ||
+        conversation_check_channel(r, uid_text, &b) != WKIM_OK ||
+        !wk_enforce_choose(r, route, &b.enforce, b.uid))
+        return false;
+    *out = (struct wk_conversation_move){ b.uid, b.channel_id, b.channel_type,
+                                          json_is_true(b.enforce), b.unread };
+    return true;
+}
+
+static void conversation_on_marked(struct wk_http_call *c, const wkim_reply *reply)
+{
+    if (!wk_enforce_refused(c, reply))
+        wk_answer_ok_if_gone(c, reply);
+}
+
+void wk_api_clear_unread(struct wk_req *r)
+{
+    struct wk_conversation_move m;
+
+    if (conversation_read_move(r, UID_EMPTY, WK_ENFORCE_V2_READ, &m))
+        wk_req_call(
+            &r->call, conversation_on_marked,
+            wk_conversation_clear_unread(wk_req_node(r), &m, wk_req_queue(r), WKIM_TAG(&r->call)));
 }
 
 void wk_api_set_unread(struct wk_req *r)
 {
-    struct channel_body b = {0};
+    struct wk_conversation_move m;
 
-    if (wk_decode_object(r, &wk_body_set_unread, &b) != WKIM_OK ||
-        conversation_check_channel(r, "UID cannot be empty", &b) != WKIM_OK)
-        return;
-    wk_req_call(&r->call, wk_answer_ok_if_gone,
-                wkim_conversation_set_unread(wk_req_node(r), b.uid, b.channel_id, b.channel_type,
-                                             b.unread < 0 ? 0 : b.unread, wk_req_queue(r),
-                                             WKIM_TAG(&r->call)));
+    if (conversation_read_move(r, "UID cannot be empty", WK_ENFORCE_V2_READ, &m))
+        wk_req_call(
+            &r->call, conversation_on_marked,
+            wk_conversation_set_unread(wk_req_node(r), &m, wk_req_queue(r), WKIM_TAG(&r->call)));
 }
 
 void wk_api_conversation_delete(struct wk_req *r)
@@ -343,14 +372,18 @@ void wk_api_conversation_delete(struct wk_req *r)
                                          wk_req_queue(r), WKIM_TAG(&r->call)));
 }
 
+static void conversation_on_activated(struct wk_http_call *c, const wkim_reply *reply)
+{
+    if (!wk_enforce_refused(c, reply))
+        wk_answer_then_ok(c, reply);
+}
+
 void wk_api_conversation_activate(struct wk_req *r)
 {
-    struct channel_body b = {0};
+    struct wk_conversation_move m;
 
-    if (wk_decode_object(r, &wk_body_conversation_name, &b) != WKIM_OK ||
-        conversation_check_channel(r, UID_EMPTY, &b) != WKIM_OK)
-        return;
-    wk_req_call(&r->call, wk_answer_then_ok,
-                wkim_conversation_activate(wk_req_node(r), b.uid, b.channel_id, b.channel_type,
-                                           wk_req_queue(r), WKIM_TAG(&r->call)));
+    if (conversation_read_move(r, UID_EMPTY, WK_ENFORCE_OURS, &m))
+        wk_req_call(
+            &r->call, conversation_on_activated,
+            wk_conversation_activate(wk_req_node(r), &m, wk_req_queue(r), WKIM_TAG(&r->call)));
 }

@@ -2,6 +2,7 @@
  * The answers name what this version does not record. */
 #include "http/answer.h"
 #include "http/api/channel_body.h"
+#include "http/api/enforce.h"
 #include "http/decode.h"
 #include "http/route.h"
 #include "http/text.h"
@@ -57,7 +58,7 @@ static void debug_on_message(struct wk_http_call *c, const wkim_reply *reply)
     const wkim_message *m = wkim_reply_message(reply, 0);
     struct wk_jsonbuf b;
 
-    if (wk_answer_failed(c, reply))
+    if (wk_enforce_refused(c, reply) || wk_answer_failed(c, reply))
         return;
     wk_jsonbuf_init(&b);
     if (!m) {
@@ -91,21 +92,25 @@ static void debug_read_message(struct wk_req *r)
     struct wk_message_named m;
     wkim_slice channel_id;
     uint8_t channel_type;
+    bool enforce;
 
-    if (wk_channel_query(r, &channel_id, &channel_type) != WKIM_OK)
+    if (wk_channel_query(r, &channel_id, &channel_type) != WKIM_OK ||
+        !wk_enforce_query(r, WK_ENFORCE_OURS, &enforce))
         return;
-    if (!wk_message_query(r, &m))
+    if (!wk_message_query(r, &m)) {
         wk_answer_error(r, "message_id or client_msg_no is required");
-    else
-        wk_req_call(&r->call, debug_on_message,
-                    wkim_message_get(wk_req_node(r), &m.find, wk_req_queue(r), WKIM_TAG(&r->call)));
+        return;
+    }
+    m.find.enforce = enforce ? 1 : WKIM_ENFORCE_OFF;
+    wk_req_call(&r->call, debug_on_message,
+                wkim_message_get(wk_req_node(r), &m.find, wk_req_queue(r), WKIM_TAG(&r->call)));
 }
 
 static void debug_on_events(struct wk_http_call *c, const wkim_reply *reply)
 {
     struct wk_jsonbuf b;
 
-    if (wk_answer_failed(c, reply))
+    if (wk_enforce_refused(c, reply) || wk_answer_failed(c, reply))
         return;
     const wkim_slice text = wkim_reply_json(reply);
 
@@ -117,9 +122,15 @@ static void debug_on_events(struct wk_http_call *c, const wkim_reply *reply)
 /* Stored states of the events of a message. */
 static void debug_read_events(struct wk_req *r)
 {
+    bool enforce;
+
+    if (!wk_enforce_query(r, WK_ENFORCE_OURS, &enforce))
+        return;
+    const wkim_slice user = wk_req_query(r, "login_uid");
     const wkim_event_range range = {.size = sizeof(range),
                                     .channel_id = wk_req_query(r, "channel_id"),
-                                    .from_uid = wk_req_query(r, "login_uid"),
+                                    .from_uid = enforce ? WK_LIT("") : user,
+                                    .login_uid = enforce ? user : WK_LIT(""),
                                     .client_msg_no = wk_req_query(r, "client_msg_no"),
                                     .limit = EVENTS_MAX,
                                     .channel_type = wk_req_query_u8(r, "channel_type"),

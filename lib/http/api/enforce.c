@@ -10,21 +10,51 @@
 #include "http/route.h"
 #include "http/text.h"
 #include "node/node.h"
+#include "proto/id.h"
 
+#define NO_ACTOR "login_uid must name the acting user; the back-end leaves it out"
 #define WORD_BYTES 32       /* more than the name of any field */
 #define SPELT_LETTERS_MIN 5 /* shorter names are close to other words, as `on` is to `os` */
 
-bool wk_enforce_ready(struct wk_req *r, bool enforce, wkim_slice uid)
+static bool enforce_is_default(const struct wk_req *r, enum wk_enforce_route route)
 {
-    return !enforce ||
-           wk_coded_require(r, !wk_text_blank(uid), "enforce needs the reader: login_uid or uid");
+    return route == WK_ENFORCE_OURS || !wk_req_options(r)->preset[WK_PRESET_WUKONGIM2] ||
+           wk_req_options(r)->compat[WK_COMPAT_CHECKED_READS];
 }
 
-bool wk_enforce_by_default(struct wk_req *r, const json_t **enforce, wkim_slice uid)
+/* WuKongIM's back-ends send an empty login_uid where they have no user. */
+static bool enforce_takes_empty_user(const struct wk_req *r)
 {
-    if (!*enforce && !wk_text_blank(uid) && wk_req_options(r)->compat[WK_COMPAT_CHECKED_READS])
-        *enforce = json_true();
-    return wk_enforce_ready(r, json_is_true(*enforce), uid);
+    const bool *dialect = wk_req_options(r)->preset;
+
+    return dialect[WK_PRESET_WUKONGIM2] || dialect[WK_PRESET_WUKONGIM3];
+}
+
+static bool enforce_require_user(struct wk_req *r, bool enforce, wkim_slice uid)
+{
+    return wk_coded_require(r, !enforce || !wk_text_blank(uid),
+                            "enforce needs the reader: login_uid or uid");
+}
+
+uint8_t wk_enforce_value(const json_t *enforce)
+{
+    return json_is_false(enforce) ? WKIM_ENFORCE_OFF : json_is_true(enforce);
+}
+
+bool wk_enforce_drop_user(struct wk_req *r, wkim_slice *login_uid, wkim_slice *channel_id,
+                          uint8_t channel_type)
+{
+    struct wk_buf id = WK_BUF_INIT;
+
+    wk_channel_id_put(&id, channel_type, *channel_id, *login_uid, false);
+    void *copy = id.oom ? NULL : wk_req_alloc(r, id.n + 1);
+    if (!copy)
+        wk_answer_code(r, WKIM_ENOMEM, NULL);
+    else if (id.n)
+        *channel_id = wk_slice(memcpy(copy, id.p, id.n), id.n);
+    *login_uid = WK_LIT("");
+    wk_buf_fini(&id);
+    return copy != NULL;
 }
 
 wkim_slice wk_req_reader(const struct wk_req *r, wkim_slice uid)
@@ -32,15 +62,19 @@ wkim_slice wk_req_reader(const struct wk_req *r, wkim_slice uid)
     return !r->user.n && wk_req_options(r)->compat[WK_COMPAT_PEER_CHANNEL_IDS] ? uid : r->user;
 }
 
-bool wk_enforce_query(struct wk_req *r, bool *enforce)
+bool wk_enforce_query(struct wk_req *r, enum wk_enforce_route route, bool *enforce)
 {
-    const wkim_slice text = wk_req_query(r, "enforce");
+    const wkim_slice text = wk_req_query(r, "enforce"), uid = wk_req_query(r, "login_uid");
 
     *enforce = wk_text_equal(text, "true") || wk_text_equal(text, "1");
-    if (*enforce || !text.n || wk_text_equal(text, "false") || wk_text_equal(text, "0"))
-        return wk_enforce_ready(r, *enforce, wk_req_query(r, "login_uid"));
-    wk_answer_coded(r, 400, "invalid_request", "enforce must be true or false");
-    return false;
+    if (*enforce || wk_text_equal(text, "false") || wk_text_equal(text, "0"))
+        return enforce_require_user(r, *enforce, uid);
+    if (!wk_coded_require(r, !text.n, "enforce must be true or false"))
+        return false;
+    const bool named = !wk_text_blank(uid);
+    *enforce = named && enforce_is_default(r, route);
+    return wk_coded_require(
+        r, named || !wk_req_query_has(r, "login_uid") || enforce_takes_empty_user(r), NO_ACTOR);
 }
 
 /* Whether a is b, but for at most one wrong, missing or extra letter, or one swapped pair. */
@@ -124,8 +158,26 @@ bool wk_decode_with_actor(struct wk_req *r, void *out, bool takes_uid)
         else
             unclear |= enforce_means_actor(key);
     }
-    return wk_coded_require(r, named || !unclear,
-                            "login_uid must name the acting user; the back-end leaves it out");
+    return wk_coded_require(r, named || !unclear, NO_ACTOR);
+}
+
+bool wk_enforce_choose(struct wk_req *r, enum wk_enforce_route route, const json_t **enforce,
+                       wkim_slice uid)
+{
+    const bool named = !wk_text_blank(uid);
+
+    if (*enforce)
+        return enforce_require_user(r, json_is_true(*enforce), uid);
+    *enforce = json_boolean(named && enforce_is_default(r, route));
+    if (named || enforce_takes_empty_user(r))
+        return true;
+    bool unclear = wk_req_query_has(r, "login_uid");
+    for (void *it = json_object_iter(r->root); it; it = json_object_iter_next(r->root, it)) {
+        /* Serialisers write null for what is not set. */
+        if (!json_is_null(json_object_iter_value(it)))
+            unclear |= enforce_means_actor(json_object_iter_key(it));
+    }
+    return wk_coded_require(r, !unclear, NO_ACTOR);
 }
 
 wkim_slice wk_enforce_actor(const struct wk_req *r, wkim_slice login_uid, wkim_slice otherwise)

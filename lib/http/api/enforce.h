@@ -4,10 +4,21 @@
 
 #include "http/request.h"
 
-/* With `enforce`, checks the user and the feature level.  False: the request has been answered. */
-bool wk_enforce_ready(struct wk_req *r, bool enforce, wkim_slice uid);
+/* Who has defined a route.  The dialect wukongim2 trusts the back-end on WuKongIM 2's reads. */
+enum wk_enforce_route { WK_ENFORCE_OURS, WK_ENFORCE_V2_READ };
+
+/* After the body is decoded, gives an absent *enforce its default: true if `uid` names a user.  A
+ * request that meant to name one and did not is refused.  False: it has been answered. */
+bool wk_enforce_choose(struct wk_req *r, enum wk_enforce_route route, const json_t **enforce,
+                       wkim_slice uid);
 /* The same for the parameters `enforce` and `login_uid` of a query. */
-bool wk_enforce_query(struct wk_req *r, bool *enforce);
+bool wk_enforce_query(struct wk_req *r, enum wk_enforce_route route, bool *enforce);
+/* The `enforce` of a public call, for that of a request. */
+uint8_t wk_enforce_value(const json_t *enforce);
+/* For a public call without `enforce`, which the back-end makes although the request names a user:
+ * replaces *channel_id by the stored id, and empties *login_uid.  False: it has been answered. */
+bool wk_enforce_drop_user(struct wk_req *r, wkim_slice *login_uid, wkim_slice *channel_id,
+                          uint8_t channel_type);
 /* Decodes the body of a route on which the back-end acts unless a user is named, into `out`.  One
  * that meant to name a user must not get its own rights by mistake.  False: it is answered. */
 bool wk_decode_with_actor(struct wk_req *r, void *out, bool takes_uid);
@@ -19,8 +30,6 @@ bool wk_enforce_spelling(struct wk_req *r);
 wkim_slice wk_enforce_actor(const struct wk_req *r, wkim_slice login_uid, wkim_slice otherwise);
 /* Answers 403 and returns true if the access rule has refused the call. */
 bool wk_enforce_refused(struct wk_http_call *c, const wkim_reply *reply);
-/* As wk_enforce_ready, for reads that WuKongIM 3 checks: gives *enforce the default of compat. */
-bool wk_enforce_by_default(struct wk_req *r, const json_t **enforce, wkim_slice uid);
 /* The user from whose side a response names channels, or none. */
 wkim_slice wk_req_reader(const struct wk_req *r, wkim_slice uid);
 

@@ -173,6 +173,8 @@ void wk_api_message_event(struct wk_req *r)
         wk_answer_error(r, problem);
         return;
     }
+    if (!b.enforce && !wk_enforce_choose(r, WK_ENFORCE_OURS, &b.enforce, b.login_uid))
+        return;
     const bool enforce = json_is_true(b.enforce), placed = b.text_offset != INT64_MIN;
 
     if (enforce && !wk_decode_with_actor(r, &b, false))
@@ -222,7 +224,7 @@ void wk_api_message_eventsync(struct wk_req *r)
     struct event_body b = {0};
 
     if (wk_decode_object(r, &wk_body_event_sync, &b) != WKIM_OK ||
-        !wk_enforce_ready(r, json_is_true(b.enforce), b.login_uid))
+        !wk_enforce_choose(r, WK_ENFORCE_OURS, &b.enforce, b.login_uid))
         return;
     if (wk_text_blank(b.channel_id)) {
         wk_answer_error(r, CHANNEL_EMPTY);
@@ -247,7 +249,7 @@ void wk_api_message_eventsync(struct wk_req *r)
         .channel_type = b.channel_type,
         .include_private = b.include_private == 1,
         .login_uid = b.login_uid,
-        .enforce = json_is_true(b.enforce),
+        .enforce = wk_enforce_value(b.enforce),
     };
 
     wk_req_call(&r->call, event_on,

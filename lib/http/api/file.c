@@ -141,7 +141,7 @@ void wk_api_file_upload(struct wk_req *r)
 
     if (!b || (file_is_avatar(b) && !wk_client_self_service(r)))
         return;
-    const bool is_charged = json_is_true(b->enforce);
+    const bool is_charged = !json_is_false(b->enforce);
     const wkim_upload upload = { .size = sizeof(upload),
                                  .login_uid = b->login_uid,
                                  .channel_id = b->channel_id,

@@ -1,9 +1,9 @@
 /* Sending: /message/send, /message/sendbatch. */
 #include "http/answer.h"
 #include "base/hash.h"
-#include "base/logger.h"
 #include "http/api/channel_body.h"
 #include "http/api/coded.h"
+#include "http/api/enforce.h"
 #include "http/decode.h"
 #include "http/api/many.h"
 #include "http/route.h"
@@ -19,7 +19,7 @@
 
 #define ASYNC_AHEAD_MAX 32 /* unfinished sends to one channel */
 #define ASYNC_PAUSE_NS INT64_C(10000000000) /* after a refusal for overload */
-#define MINUTE_NS INT64_C(60000000000)
+#define RED_DOT_ABSENT INT64_MIN
 
 #define ID_NOT_VALID "频道ID不合法！"
 /* Calls of one batch under way at the same time. */
@@ -32,6 +32,7 @@ struct send_header {
 struct send_body {
     struct send_header header;
     wkim_slice client_msg_no, from_uid, sender_uid, channel_id, device_id, topic, payload;
+    wkim_slice login_uid;
     wkim_slice tag_key; /* between nodes of version 2; of no use here */
     struct wk_strs subscribers;
     int64_t is_stream, no_persist, red_dot, sync_once, wait;
@@ -61,6 +62,7 @@ static const struct wk_field send_fields[] = {
     F(red_dot, I64),
     F(sync_once, I64),
     F(enforce, BOOL),
+    F(login_uid, STR),
     F(channel_id, STR),
     F(channel_type, U8),
     F(is_stream, I64),
@@ -72,8 +74,10 @@ static const struct wk_field send_fields[] = {
 };
 #undef F
 WK_BODY(message_send, "messageSendReq", send_fields);
-/* The first 12 fields: a batch ignores the others. */
-const struct wk_body wk_body_message_sendbatch = {"messageSendBatchReq", send_fields, 12};
+/* The first 13 fields: a batch ignores the others. */
+const struct wk_body wk_body_message_sendbatch = {"messageSendBatchReq", send_fields, 13};
+static const struct send_body no_body = { .header.red_dot = RED_DOT_ABSENT,
+                                          .red_dot = RED_DOT_ABSENT };
 
 static const char *message_reason_text(const wkim_reply *reply)
 {
@@ -111,6 +115,8 @@ static uint8_t message_flags_of(const struct send_body *b)
         flags |= WKIM_FLAG_NO_PERSIST;
     if (b->header.red_dot == 1 || b->red_dot == 1)
         flags |= WKIM_FLAG_RED_DOT;
+    else if (b->header.red_dot != RED_DOT_ABSENT || b->red_dot != RED_DOT_ABSENT)
+        flags |= WKIM_FLAG_QUIET;
     if (b->header.sync_once == 1 || b->sync_once == 1)
         flags |= WKIM_FLAG_SYNC_ONCE;
     if (json_is_true(b->keep_unread))
@@ -368,6 +374,19 @@ static bool message_enforce_ready(struct wk_req *r, wkim_send s)
     return false;
 }
 
+/* A login_uid sends in their own name, and with their own rights.  False: it is answered. */
+static bool message_take_user(struct wk_req *r, struct send_body *b)
+{
+    if (!b->login_uid.p || json_is_false(b->enforce))
+        return true;
+    if (wk_text_blank(b->from_uid))
+        b->from_uid = wk_text_blank(b->sender_uid) ? b->login_uid : b->sender_uid;
+    if (!wk_enforce_choose(r, WK_ENFORCE_OURS, &b->enforce, b->login_uid))
+        return false;
+    return wk_coded_require(r, !b->login_uid.n || wk_slice_eq(b->from_uid, b->login_uid),
+                            "from_uid and login_uid name different users");
+}
+
 /* Rewrites a request of version 3 in our terms. */
 static void message_from_v3(struct send_body *b, const bool *compat)
 {
@@ -391,10 +410,10 @@ static void message_from_v3(struct send_body *b, const bool *compat)
 
 void wk_api_message_send(struct wk_req *r)
 {
-    struct send_body b = {0};
+    struct send_body b = no_body;
     struct send_state *state;
 
-    if (wk_decode_object(r, &wk_body_message_send, &b) != WKIM_OK)
+    if (wk_decode_object(r, &wk_body_message_send, &b) != WKIM_OK || !message_take_user(r, &b))
         return;
     message_from_v3(&b, wk_req_options(r)->compat);
     if (b.payload.n == 0) {
@@ -526,26 +545,23 @@ static int message_batch_start(struct wk_req *r, struct wk_http_call *c, size_t 
 }
 
 /* A caller that names another type than a direct chat's expects `subscribers` to be its channels.
- * WuKongIM ignores the field too, so only the log can say so, once a minute. */
-static void message_warn_of_channel_type(const struct wk_req *r)
+ * False: the request has been answered. */
+static bool message_require_direct(struct wk_req *r)
 {
-    struct wk_http *h = r->thread->http;
-    const int64_t minute = wk_http_now_ns() / MINUTE_NS + 1;
+    bool means_direct = true;
     const char *name;
     json_t *value;
 
     json_object_foreach(r->root, name, value)
     {
         const double type = json_number_value(value);
-        const bool means_direct = json_is_null(value) ||
-                                  (json_is_number(value) && (!type || type == WKIM_CHANNEL_PERSON));
 
-        if (strcasecmp(name, "channel_type") == 0 && !means_direct &&
-            atomic_exchange(&h->ignored_type_minute, minute) != minute)
-            wk_service_logf(h->host.log, WKIM_LOG_WARN, "field_ignored",
-                            "route=/message/sendbatch field=channel_type hint=\"each subscriber "
-                            "gets a direct message; use /message/send for other channels\"");
+        if (strcasecmp(name, "channel_type") == 0 && !json_is_null(value))
+            means_direct &= json_is_number(value) && (!type || type == WKIM_CHANNEL_PERSON);
     }
+    return wk_coded_require(r, means_direct,
+                            "channel_type must be 1, because each subscriber gets a direct "
+                            "message; use /message/send for other channels");
 }
 
 void wk_api_message_sendbatch(struct wk_req *r)
@@ -556,11 +572,12 @@ void wk_api_message_sendbatch(struct wk_req *r)
         wk_answer_code(r, WKIM_ENOMEM, NULL);
         return;
     }
-    if (wk_decode_object(r, &wk_body_message_sendbatch, &s->body) != WKIM_OK)
+    s->body = no_body;
+    if (wk_decode_object(r, &wk_body_message_sendbatch, &s->body) != WKIM_OK ||
+        !message_take_user(r, &s->body) || !message_require_direct(r))
         return;
     size_t n = s->body.subscribers.n;
 
-    message_warn_of_channel_type(r);
     if (wk_text_blank(s->body.from_uid)) {
         wk_answer_error(r, "from_uid不能为空！");
         return;

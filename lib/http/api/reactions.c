@@ -1,6 +1,7 @@
 #include "http/api/reactions.h"
 
 #include "http/text.h"
+#include "node/client.h"
 
 unsigned wk_include_bits(const struct wk_strs *include)
 {
@@ -58,10 +59,10 @@ int wk_reactions_fetch(struct wk_reactions *x, struct wk_http_call *c,
         !(wk_include_bits(include) & WKIM_INCLUDE_REACTIONS))
         return 0;
     x->call.req = r;
-    const int rc = wkim_reaction_counts(wk_req_node(r), login_uid, channel_id, channel_type,
-                                        wkim_reply_message(page, 0)->message_seq,
-                                        wkim_reply_message(page, count - 1)->message_seq,
-                                        wk_req_queue(r), WKIM_TAG(&x->call));
+    const int rc = wk_reaction_counts_of_page(wk_req_node(r), login_uid, channel_id, channel_type,
+                                              wkim_reply_message(page, 0)->message_seq,
+                                              wkim_reply_message(page, count - 1)->message_seq,
+                                              wk_req_queue(r), WKIM_TAG(&x->call));
 
     if (wk_req_try(&x->call, reactions_on_counts, rc) != WKIM_OK)
         return rc;

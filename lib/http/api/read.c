@@ -15,7 +15,6 @@
 #include "http/text.h"
 #include "node/client.h"
 
-#include <wkim/access.h>
 #include <wkim/message.h>
 
 #include <stddef.h>
@@ -35,7 +34,7 @@ struct range_body {
     const json_t *enforce;
     uint32_t page_bytes;
     uint8_t channel_type;
-    bool by_default; /* the request has no `enforce` */
+    bool refuses_with_400;
 };
 
 #define F(name, kind) WK_FIELD(struct range_body, name, kind)
@@ -100,7 +99,7 @@ static void read_on_range(struct wk_http_call *c, const wkim_reply *reply)
     int code = wkim_reply_code(reply);
     struct range_state *s = c->req->state;
 
-    if (s->body.by_default && wkim_reply_refusal(reply)) {
+    if (s->body.refuses_with_400 && wkim_reply_refusal(reply)) {
         wk_answer_coded(c->req, 400, wkim_reply_refusal(reply), wkim_reply_refusal(reply));
         return;
     }
@@ -152,6 +151,12 @@ static void read_ask_range(struct wk_req *r)
                 wkim_message_sync(wk_req_node(r), &s->range, wk_req_queue(r), WKIM_TAG(&r->call)));
 }
 
+/* As WuKongIM 3 does, whose requests have no `enforce`. */
+static bool read_refuses_with_400(const struct wk_req *r, const json_t *enforce)
+{
+    return !enforce && wk_req_options(r)->compat[WK_COMPAT_CHECKED_READS];
+}
+
 void wk_api_messagesync(struct wk_req *r)
 {
     struct range_body b = {0};
@@ -160,9 +165,7 @@ void wk_api_messagesync(struct wk_req *r)
         return;
     if (wk_decode_object(r, &wk_body_messagesync, &b) != WKIM_OK)
         return;
-    b.by_default = !b.enforce;
-    if (!wk_enforce_by_default(r, &b.enforce, b.login_uid))
-        return;
+    b.refuses_with_400 = read_refuses_with_400(r, b.enforce);
     if (wk_text_blank(b.channel_id)) {
         wk_answer_error(r, "channel_id不能为空！");
         return;
@@ -171,6 +174,8 @@ void wk_api_messagesync(struct wk_req *r)
         wk_answer_error(r, "login_uid不能为空！");
         return;
     }
+    if (!wk_enforce_choose(r, WK_ENFORCE_V2_READ, &b.enforce, b.login_uid))
+        return;
     struct range_state *s = read_range_state(r, b.start_message_seq, b.end_message_seq);
 
     if (!s)
@@ -192,7 +197,7 @@ void wk_api_messagesync(struct wk_req *r)
                                  .start_seq = b.start_message_seq,
                                  .end_seq = b.end_message_seq,
                                  .limit = (int32_t)(b.limit > LIMIT_MAX ? LIMIT_MAX : b.limit),
-                                 .enforce = enforce,
+                                 .enforce = wk_enforce_value(b.enforce),
                                  .max_bytes = r->user.n ? wk_quotas[WK_CLASS_USER].page_bytes : 0,
                                  .pull_up = b.pull_mode == 1 };
 
@@ -216,6 +221,8 @@ static void read_on_max_seq(struct wk_http_call *c, const wkim_reply *reply)
     int code = wkim_reply_code(reply);
     struct wk_jsonbuf b;
 
+    if (wk_enforce_refused(c, reply))
+        return;
     if (code != WKIM_OK && code != WKIM_ENOTFOUND) {
         wk_answer_code(c->req, code, wkim_reply_error(reply));
         return;
@@ -246,34 +253,6 @@ static void read_on_one(struct wk_http_call *c, const wkim_reply *reply)
     }
 }
 
-static void read_on_may_count(struct wk_http_call *c, const wkim_reply *reply)
-{
-    struct wk_req *r = c->req;
-
-    if (!wk_enforce_refused(c, reply) && !wk_answer_failed(c, reply))
-        wk_req_call(c, read_on_max_seq,
-                    wkim_message_last(wk_req_node(r), wk_req_query(r, "login_uid"),
-                                      wk_req_query(r, "channel_id"),
-                                      wk_req_query_u8(r, "channel_type"), 0, wk_req_queue(r),
-                                      WKIM_TAG(c)));
-}
-
-static void read_last_enforced(struct wk_req *r, wkim_slice login_uid, wkim_slice channel_id,
-                               uint8_t type, int with_message)
-{
-    const wkim_message_range last = { .size = sizeof(last), .login_uid = login_uid,
-                                      .channel_id = channel_id, .channel_type = type, .limit = 1,
-                                      .enforce = 1 };
-
-    if (with_message)
-        wk_req_call(&r->call, read_on_one,
-                    wkim_message_sync(wk_req_node(r), &last, wk_req_queue(r), WKIM_TAG(&r->call)));
-    else
-        wk_req_call(&r->call, read_on_may_count,
-                    wkim_access_check(wk_req_node(r), login_uid, channel_id, type, WKIM_ACTION_READ,
-                                      wk_req_queue(r), WKIM_TAG(&r->call)));
-}
-
 static void read_last_of(struct wk_req *r, int with_message, int takes_pair)
 {
     wkim_slice channel_id = wk_req_query(r, "channel_id");
@@ -281,7 +260,7 @@ static void read_last_of(struct wk_req *r, int with_message, int takes_pair)
     uint8_t type = wk_req_query_u8(r, "channel_type");
     bool enforce;
 
-    if (!wk_enforce_query(r, &enforce))
+    if (!wk_enforce_query(r, WK_ENFORCE_V2_READ, &enforce))
         return;
     if (channel_id.n == 0) {
         wk_answer_error(r, CHANNEL_EMPTY);
@@ -292,10 +271,8 @@ static void read_last_of(struct wk_req *r, int with_message, int takes_pair)
         wk_answer_error(r, "login_uid不能为空");
         return;
     }
-    if (enforce) {
-        read_last_enforced(r, login_uid, channel_id, type, with_message);
+    if (!enforce && !wk_enforce_drop_user(r, &login_uid, &channel_id, type))
         return;
-    }
     wk_req_call(&r->call, with_message ? read_on_one : read_on_max_seq,
                 wkim_message_last(wk_req_node(r), login_uid, channel_id, type, with_message,
                                   wk_req_queue(r), WKIM_TAG(&r->call)));
@@ -384,9 +361,9 @@ void wk_api_messages(struct wk_req *r)
         return;
     if (wk_decode_object(r, &wk_body_messages_read, &b) != WKIM_OK)
         return;
-    const bool by_default = !b.enforce;
+    const bool refuses_with_400 = read_refuses_with_400(r, b.enforce);
 
-    if (!wk_enforce_by_default(r, &b.enforce, b.login_uid))
+    if (!wk_enforce_choose(r, WK_ENFORCE_V2_READ, &b.enforce, b.login_uid))
         return;
     if (wk_text_blank(b.channel_id)) {
         wk_answer_error(r, CHANNEL_EMPTY "！");
@@ -396,7 +373,7 @@ void wk_api_messages(struct wk_req *r)
 
     if (!s)
         return;
-    s->body.by_default = by_default;
+    s->body.refuses_with_400 = refuses_with_400;
     if ((b.channel_type == WKIM_CHANNEL_PERSON && wk_text_blank(b.login_uid)) ||
         wk_find_body_names(&b) == 0) {
         read_answer_empty_range(r);
@@ -415,7 +392,7 @@ void wk_api_message(struct wk_req *r)
     struct find_one_body b = {0};
 
     if (wk_decode_object(r, &wk_body_message_find_one, &b) != WKIM_OK ||
-        !wk_enforce_ready(r, json_is_true(b.enforce), b.login_uid))
+        !wk_enforce_choose(r, WK_ENFORCE_V2_READ, &b.enforce, b.login_uid))
         return;
     if (wk_text_blank(b.channel_id)) {
         wk_answer_error(r, CHANNEL_EMPTY "！");
@@ -437,7 +414,7 @@ void wk_api_message(struct wk_req *r)
                                     .login_uid = b.login_uid,
                                     .channel_id = b.channel_id,
                                     .channel_type = b.channel_type,
-                                    .enforce = json_is_true(b.enforce),
+                                    .enforce = wk_enforce_value(b.enforce),
                                     .ids = &b.message_id,
                                     .n_ids = b.message_id != 0,
                                     .client_msg_nos = &b.client_msg_no,
@@ -454,7 +431,7 @@ void wk_api_message_byclientmsgno(struct wk_req *r)
     uint8_t type = wk_req_query_u8(r, "channel_type");
     bool enforce;
 
-    if (!wk_enforce_query(r, &enforce))
+    if (!wk_enforce_query(r, WK_ENFORCE_V2_READ, &enforce))
         return;
     if (wk_text_blank(channel_id)) {
         wk_answer_error(r, CHANNEL_EMPTY);

@@ -1,9 +1,11 @@
 /* Deleting messages and histories, limits of a channel's history. */
 #include "http/answer.h"
 #include "http/api/channel_body.h"
+#include "http/api/enforce.h"
 #include "http/decode.h"
 #include "http/route.h"
 #include "http/text.h"
+#include "node/client.h"
 
 #include <wkim/message.h>
 
@@ -15,6 +17,7 @@ struct body {
     wkim_slice login_uid, channel_id;
     uint64_t through_seq;
     int64_t max_age, max_messages, max_bytes;
+    const json_t *enforce;
     uint8_t channel_type;
 };
 
@@ -24,10 +27,12 @@ static const struct wk_field history_fields[] = {
     F(channel_id, STR),
     F(channel_type, U8),
     F(through_seq, U64),
+    F(enforce, BOOL),
 };
 static const struct wk_field limit_fields[] = {
     F(login_uid, STR), F(channel_id, STR),    F(channel_type, U8),
     F(max_age, I64),   F(max_messages, I64), F(max_bytes, I64),
+    F(enforce, BOOL),
 };
 #undef F
 WK_BODY(history, "messageRetentionReq", history_fields);
@@ -50,6 +55,18 @@ static int retention_check_channel(struct wk_req *r, wkim_slice channel_id, uint
     return 0;
 }
 
+/* No user may delete for everybody.  False: the request has been answered. */
+static bool retention_is_backend(struct wk_req *r, const json_t **enforce, wkim_slice *login_uid,
+                                 wkim_slice *channel_id, uint8_t type)
+{
+    if (!wk_enforce_choose(r, WK_ENFORCE_OURS, enforce, *login_uid))
+        return false;
+    if (!json_is_true(*enforce))
+        return wk_enforce_drop_user(r, login_uid, channel_id, type);
+    wk_answer_coded(r, 403, "forbidden", WK_BACKEND_ONLY);
+    return false;
+}
+
 static void retention_on_deleted(struct wk_http_call *c, const wkim_reply *reply)
 {
     struct wk_jsonbuf b;
@@ -68,7 +85,8 @@ void wk_api_message_delete(struct wk_req *r)
     struct wk_find_body b = {0};
 
     if (wk_decode_object(r, &wk_body_message_find, &b) != WKIM_OK ||
-        !retention_check_channel(r, b.channel_id, b.channel_type, b.login_uid))
+        !retention_check_channel(r, b.channel_id, b.channel_type, b.login_uid) ||
+        !retention_is_backend(r, &b.enforce, &b.login_uid, &b.channel_id, b.channel_type))
         return;
     size_t n = wk_find_body_names(&b);
     if (n == 0) {
@@ -105,7 +123,8 @@ void wk_api_messages_retention(struct wk_req *r)
     struct body b = {0};
 
     if (wk_decode_object(r, &wk_body_history, &b) != WKIM_OK ||
-        !retention_check_channel(r, b.channel_id, b.channel_type, b.login_uid))
+        !retention_check_channel(r, b.channel_id, b.channel_type, b.login_uid) ||
+        !retention_is_backend(r, &b.enforce, &b.login_uid, &b.channel_id, b.channel_type))
         return;
     if (b.through_seq == 0) {
         wk_answer_error(r, "through_seq不能为0！");
@@ -137,7 +156,8 @@ void wk_api_channel_retention(struct wk_req *r)
     struct body b = { .max_age = INHERITED, .max_messages = INHERITED, .max_bytes = INHERITED };
 
     if (wk_decode_object(r, &wk_body_limits, &b) != WKIM_OK ||
-        !retention_check_channel(r, b.channel_id, b.channel_type, b.login_uid))
+        !retention_check_channel(r, b.channel_id, b.channel_type, b.login_uid) ||
+        !retention_is_backend(r, &b.enforce, &b.login_uid, &b.channel_id, b.channel_type))
         return;
     if (b.max_age < INHERITED || b.max_messages < INHERITED || b.max_bytes < INHERITED) {
         wk_answer_error(r, "max_age、max_messages、max_bytes不能小于-1！");
@@ -171,7 +191,7 @@ static void retention_on_limits(struct wk_http_call *c, const wkim_reply *reply)
     struct wk_req *r = c->req;
     struct wk_jsonbuf b;
 
-    if (wk_answer_failed(c, reply))
+    if (wk_enforce_refused(c, reply) || wk_answer_failed(c, reply))
         return;
     wk_jsonbuf_init(&b);
     wk_jsonbuf_lit(&b, "{\"channel_id\":");
@@ -193,8 +213,11 @@ void wk_api_channel_retention_get(struct wk_req *r)
 {
     wkim_slice id = wk_req_query(r, "channel_id"), login = wk_req_query(r, "login_uid");
     uint8_t type = wk_req_query_u8(r, "channel_type");
+    bool enforce;
 
-    if (retention_check_channel(r, id, type, login))
+    if (retention_check_channel(r, id, type, login) &&
+        wk_enforce_query(r, WK_ENFORCE_OURS, &enforce) &&
+        (enforce || wk_enforce_drop_user(r, &login, &id, type)))
         wk_req_call(
             &r->call, retention_on_limits,
             wkim_limits_get(wk_req_node(r), login, id, type, wk_req_queue(r), WKIM_TAG(&r->call)));

@@ -16,6 +16,7 @@
 #include "http/reply_json.h"
 #include "http/route.h"
 #include "http/text.h"
+#include "node/client.h"
 
 #include "base/slice.h"
 
@@ -344,7 +345,7 @@ static int many_start_range(struct wk_req *r, struct wk_http_call *c)
                                 .end_seq = it->end_message_seq,
                                 .limit = many_limit(m, it),
                                 .max_bytes = WINDOW_BYTES / (m->n < WINDOW ? m->n : WINDOW),
-                                .enforce = json_is_true(m->enforce),
+                                .enforce = wk_enforce_value(m->enforce),
                                 .pull_up = it->pull_mode == 1};
 
     wk_view_apply(r, &range, it->chosen, &m->include);
@@ -385,8 +386,8 @@ static int many_start_item(struct wk_req *r, struct wk_http_call *c, size_t i)
     if (!m->own || wk_text_blank(m->uid))
         return many_start_range(r, c);
     return wk_req_try(c, many_on_own,
-                      wkim_message_own(wk_req_node(r), m->uid, it->channel_id, it->channel_type,
-                                       wk_req_queue(r), WKIM_TAG(c)));
+                      wk_message_own(wk_req_node(r), m->uid, it->channel_id, it->channel_type,
+                                     json_is_true(m->enforce), wk_req_queue(r), WKIM_TAG(c)));
 }
 
 static void many_not_started(struct wk_req *r, size_t i, int code)
@@ -408,7 +409,7 @@ static bool many_has_one_reader(struct wk_req *r, const struct many *m,
     for (size_t i = 0; i < list->n; i++) {
         if (items[i].login_uid.n && !wk_slice_eq(items[i].login_uid, m->login_uid)) {
             wk_answer_coded(r, 403, "channel_not_accessible",
-                            "with enforce, an item cannot name another login_uid");
+                            "an item cannot name another login_uid");
             return false;
         }
     }
@@ -419,8 +420,9 @@ static void many_start(struct wk_req *r, struct many *m, const struct wk_objects
 {
     if (!wk_decode_at_most(r, own ? "channels" : "items", list->n, CHANNELS_MAX))
         return;
-    if (json_is_true(m->enforce) && (!wk_enforce_ready(r, true, own ? m->uid : m->login_uid) ||
-                                     !many_has_one_reader(r, m, list)))
+    if (!wk_enforce_choose(r, own ? WK_ENFORCE_V2_READ : WK_ENFORCE_OURS, &m->enforce,
+                           own ? m->uid : m->login_uid) ||
+        (json_is_true(m->enforce) && !many_has_one_reader(r, m, list)))
         return;
     r->state = m;
     m->reader = r->user;
@@ -475,6 +477,6 @@ void wk_api_messagesync_batch(struct wk_req *r)
         return;
     else if (wk_text_blank(m->login_uid))
         wk_answer_error(r, "login_uid不能为空！");
-    else if (wk_enforce_by_default(r, &m->enforce, m->login_uid) && many_choose_views(r, &m->items))
+    else if (many_choose_views(r, &m->items))
         many_start(r, m, &m->items, 0);
 }

@@ -1,6 +1,7 @@
 /* GET /message/trace: why did a message not arrive? */
 #include "http/answer.h"
 #include "http/api/channel_body.h"
+#include "http/api/enforce.h"
 #include "http/route.h"
 
 #include <wkim/message.h>
@@ -32,7 +33,7 @@ static void trace_on(struct wk_http_call *c, const wkim_reply *reply)
         trace_answer_unknown(c->req, trace ? (int64_t)trace->since_unix_ms : 0);
         return;
     }
-    if (wk_answer_failed(c, reply))
+    if (wk_enforce_refused(c, reply) || wk_answer_failed(c, reply))
         return;
     wk_jsonbuf_init(&b);
     if (trace)
@@ -43,11 +44,15 @@ static void trace_on(struct wk_http_call *c, const wkim_reply *reply)
 void wk_api_message_trace(struct wk_req *r)
 {
     struct wk_message_named m;
+    bool enforce;
 
     if (!wk_message_query(r, &m)) {
         wk_answer_error(r, "client_msg_no or message_id is missing");
         return;
     }
+    if (!wk_enforce_query(r, WK_ENFORCE_OURS, &enforce))
+        return;
+    m.find.enforce = enforce ? 1 : WKIM_ENFORCE_OFF;
     wk_req_call(&r->call, trace_on,
                 wkim_message_trace(wk_req_node(r), &m.find, wk_req_queue(r), WKIM_TAG(&r->call)));
 }

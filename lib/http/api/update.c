@@ -123,7 +123,7 @@ static wkim_edit update_edit_of(const struct update_body *b, int64_t window_ms)
                         .expected_version = b->expected_version.value,
                         .expected_epoch = b->expected_content_epoch.value,
                         .check_epoch = b->expected_content_epoch.present,
-                        .enforce = json_is_true(b->enforce),
+                        .enforce = wk_enforce_value(b->enforce),
                         .notify_cmd = json_is_true(b->notify_cmd),
                         .window_ms = (uint64_t)window_ms };
 }
@@ -171,7 +171,7 @@ static wkim_react update_react_of(const struct update_body *b)
                          .emoji = b->emoji,
                          .after = b->after,
                          .limit = (int32_t)b->limit,
-                         .enforce = json_is_true(b->enforce),
+                         .enforce = wk_enforce_value(b->enforce),
                          .on = json_is_true(b->on) };
 }
 
@@ -345,7 +345,7 @@ void wk_api_message_updates(struct wk_req *r)
                                        .login_uid = b->login_uid,
                                        .channel_id = b->channel_id,
                                        .channel_type = b->channel_type,
-                                       .enforce = json_is_true(b->enforce),
+                                       .enforce = wk_enforce_value(b->enforce),
                                        .cursor = b->update_cursor,
                                        .limit = (int32_t)b->limit,
                                        .include = (uint8_t)wk_include_bits(&b->include) };

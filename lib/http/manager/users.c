@@ -140,7 +140,9 @@ static void users_conversations_received(struct wk_http_call *c, const wkim_repl
 
 void wk_manager_user_conversations(struct wk_req *r)
 {
-    wkim_conversation_page query = { .size = sizeof(query), .uid = wk_req_query(r, "uid") };
+    wkim_conversation_page query = { .size = sizeof(query),
+                                     .uid = wk_req_query(r, "uid"),
+                                     .enforce = WKIM_ENFORCE_OFF };
 
     if (wk_page_new(r, 0) && users_check_uid(r, query.uid) &&
         wk_param_paging(r, &query.limit, &query.cursor))

@@ -132,10 +132,14 @@ static int lists_ask_unread(struct wk_req *r, struct wk_http_call *c, size_t i)
     const json_t *row = json_array_get(page->rows, i);
     const wkim_channel_pos channel = { .channel_id = wk_json_member(row, "channel_id"),
                                        .channel_type = (uint8_t)wk_doc_int(row, "channel_type") };
+    const wkim_conversation_page query = { .size = sizeof(query),
+                                           .uid = wk_json_member(row, "uid"),
+                                           .channels = &channel,
+                                           .n_channels = 1,
+                                           .enforce = WKIM_ENFORCE_OFF };
 
     return wk_req_try(c, lists_unread_received,
-                      wkim_conversation_retry(wk_req_node(r), wk_json_member(row, "uid"), &channel,
-                                              1, wk_req_queue(r), WKIM_TAG(c)));
+                      wkim_conversation_list(wk_req_node(r), &query, wk_req_queue(r), WKIM_TAG(c)));
 }
 
 static void lists_conversations_found(struct wk_page *page)

@@ -234,7 +234,7 @@ static void conversation_show(struct wk_row_conversation *row, const struct posi
         row->kind = im_key_id(&p->key).command;
         row->read_seq = row->join_seq = p->last;
     }
-    row->activated = row->kind == 0;
+    row->activated = row->kind == 0 || p->kind == IM_CONV_BIND;
     row->deleted = false;
 }
 
@@ -253,11 +253,11 @@ int im_conv_position_apply(struct im_slot *is, struct wk_txn *txn, const struct 
 
     if (conversation_decode(&p, cmd->in, true) != WKIM_OK)
         return WKIM_EPROTO;
+    const bool shows = p.kind == IM_CONV_SHOW || p.kind == IM_CONV_BIND;
     int rc = im_conv_get(is, p.uid, &p.key, &row);
     bool fresh = rc == WKIM_ENOTFOUND;
     if (fresh) {
-        if (p.kind == IM_CONV_HIDE || p.kind == IM_CONV_DROP ||
-            ((p.last == 0 || p.open) && p.kind != IM_CONV_SHOW))
+        if (p.kind == IM_CONV_HIDE || p.kind == IM_CONV_DROP || ((p.last == 0 || p.open) && !shows))
             return WKIM_OK;
         row = (struct wk_row_conversation){ .created_ms = p.now_ms };
     } else if (rc != WKIM_OK) {
@@ -272,7 +272,7 @@ int im_conv_position_apply(struct im_slot *is, struct wk_txn *txn, const struct 
         row.deleted_seq = p.last;
         row.deleted = true;
         row.activated = false;
-    } else if (p.kind == IM_CONV_SHOW) {
+    } else if (shows) {
         conversation_show(&row, &p, fresh);
     } else if (p.kind == IM_CONV_SET && p.n > 0) {
         /* Exactly n unread, also when own messages are among them: they count as read only from the

@@ -117,7 +117,8 @@ uint64_t im_fanout(struct im_slot *is, struct im_channel *ch, struct im_members 
     p->quiet = quiet;
     p->id = quiet ? 0 : row->id;
     if (fanout_find_members(is, ch, subscribers, p) != WKIM_OK ||
-        (quiet && fanout_drop_later_members(is, ch, p) != WKIM_OK)) {
+        (quiet && fanout_drop_later_members(is, ch, p) != WKIM_OK) ||
+        im_receivers_drop_customer(is, ch, h, &p) != WKIM_OK) {
         im_offline_none(is, row, true);
     } else {
         receivers = fanout_receivers(p);

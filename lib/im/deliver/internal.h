@@ -241,7 +241,14 @@ enum im_deliver_bits {
 };
 
 /* receivers.c */
-/* With clients.channelTypes, replaces the counted list *m, which may be NULL, by one without the
- * channel's denied members. */
+/* Replaces the counted list *m, which may be NULL, by one without the denied members. */
 int im_receivers_drop_denied(struct im_slot *is, struct im_channel *ch, struct im_members **m);
+static inline bool im_names_customer(const wkim_channel_id *id)
+{
+    return id->n_uids && id->channel_type != WKIM_CHANNEL_PERSON &&
+           id->channel_type != WKIM_CHANNEL_AGENT;
+}
+/* The same for that customer.  It may replace *p, which is a message with the head h. */
+int im_receivers_drop_customer(struct im_slot *is, struct im_channel *ch,
+                               const struct im_send_head *h, struct im_parcel **p);
 #endif

@@ -55,6 +55,8 @@ int im_parcel_read_event(struct im_parcel *p)
 void im_parcel_set_head(struct im_parcel *p, const struct im_send_head *h)
 {
     p->named = h->bits & IM_SEND_LIST;
+    if (p->named && im_names_customer(&p->channel))
+        p->channel.n_uids = 0; /* who gets it is named */
     p->api = h->bits & IM_SEND_API;
     p->notifies = h->push;
     p->uids = h->uids;

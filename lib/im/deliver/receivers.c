@@ -84,7 +84,7 @@ int im_receivers_drop_denied(struct im_slot *is, struct im_channel *ch, struct i
 {
     struct im_members *all = *m, *denied = NULL;
 
-    if (!is->im->opt.clients.listed || !all)
+    if (is->im->opt.clients.deny_mutes || !all)
         return WKIM_OK;
     int rc = receivers_denied(is, ch, &denied);
     if (rc == WKIM_OK && denied && denied->n)
@@ -95,6 +95,52 @@ int im_receivers_drop_denied(struct im_slot *is, struct im_channel *ch, struct i
         *m = im_members_ref(ch->undenied->rest);
         im_members_unref(all);
     }
+    im_members_unref(denied);
+    return rc;
+}
+
+/* Replaces *p by a parcel that lists its members as its only receivers. */
+static int receivers_list_members(const struct im_send_head *h, struct im_parcel **p)
+{
+    struct wk_buf uids = WK_BUF_INIT, bytes = WK_BUF_INIT;
+    struct im_members_at at = { 0 };
+    struct im_send_head head = *h;
+    struct im_parcel *listed = NULL;
+    wkim_slice uid;
+
+    while ((*p)->members && im_members_next((*p)->members, &at, &uid))
+        wk_buf_str(&uids, uid);
+    head.bits |= IM_SEND_LIST;
+    head.uids = wk_buf_slice(&uids);
+    im_send_encode(&bytes, &head, &(*p)->record);
+    const int rc = uids.oom || bytes.oom
+                       ? WKIM_ENOMEM
+                       : im_parcel_from_bytes(&listed, wk_buf_slice(&bytes), false);
+    if (listed) {
+        listed->stored_us = (*p)->stored_us;
+        listed->quiet = (*p)->quiet;
+        listed->id = (*p)->id;
+        im_parcel_unref(*p);
+        *p = listed;
+    }
+    wk_buf_fini(&uids);
+    wk_buf_fini(&bytes);
+    return rc;
+}
+
+/* Every node gives a message to the customer whom its channel's id names, unless it lists its
+ * receivers.  So it must list them if the customer is denied. */
+int im_receivers_drop_customer(struct im_slot *is, struct im_channel *ch,
+                               const struct im_send_head *h, struct im_parcel **p)
+{
+    const wkim_channel_id *id = &(*p)->channel;
+    struct im_members *denied = NULL;
+
+    if (!im_names_customer(id) || is->im->opt.clients.deny_mutes)
+        return WKIM_OK;
+    int rc = receivers_denied(is, ch, &denied);
+    if (rc == WKIM_OK && denied && im_members_has(denied, id->uids[0]))
+        rc = receivers_list_members(h, p);
     im_members_unref(denied);
     return rc;
 }

@@ -111,7 +111,8 @@ int im_check_cached(struct im_slot *is, const struct wk_channel_key *key, wkim_s
     if (rc == WKIM_OK)
         rc = im_code_of_reason(im_refusal_reason(im_may(&actor, WKIM_ACTION_READ)));
     im_known_fini(&known);
-    return rc == WKIM_EDENIED && key->type == WKIM_CHANNEL_LIVE ? WKIM_EAGAIN : rc; /* if open */
+    const bool may_be_open = key->type == WKIM_CHANNEL_LIVE || key->type == WKIM_CHANNEL_INFO;
+    return rc == WKIM_EDENIED && may_be_open ? WKIM_EAGAIN : rc;
 }
 
 bool im_check_row_is_neutral(const struct im *im, const struct wk_row_channel *row)
@@ -185,7 +186,7 @@ static uint16_t check_question(const struct checking *x, unsigned step, struct w
         return 0;
     if (step == STEP_USER)
         return IM_CHANNEL_GET;
-    *whom = im_client_addressee(x->is->im, &id, uid);
+    *whom = im_addressee(&id, uid);
     if (!whom->n)
         return 0;
     const struct wk_record r = { .channel_type = key.type, .channel_id = key.id, .from_uid = uid };

@@ -125,7 +125,7 @@ enum wk_call_result im_members_as_handle(struct im_slot *is, struct wk_call *c)
     struct im_members_as r;
 
     c->code = im_members_as_decode(&r, wk_blob_slice(c->in));
-    /* Anyone may read an info channel, so its members would be public. */
+    /* The subscribers of an info channel are an audience, who do not know each other. */
     if (c->code == WKIM_OK && r.key.type == WKIM_CHANNEL_INFO)
         c->code = WKIM_EDENIED;
     const struct im_check check = {

@@ -1,5 +1,6 @@
 /* Who may do what: the first refusal in the order of the code decides which reason is told. */
 #include "im/message/internal.h"
+#include "im/client.h"
 #include "im/channel/bounds.h"
 #include "im/channel/channel.h"
 #include "im/channel/msgno.h"
@@ -114,6 +115,18 @@ static bool permission_takes_part(const struct im_actor *s)
     return false;
 }
 
+/* Whether the sender has to be on no list, while clients may write to every type. */
+static bool permission_needs_no_list(const struct im_actor *s)
+{
+    const uint8_t type = s->id->channel_type;
+
+    if (type == WKIM_CHANNEL_AGENT)
+        return wkim_channel_id_peer(s->id, s->uid).n != 0;
+    if (type == WKIM_CHANNEL_VISITORS)
+        return wk_slice_eq(s->id->stored, s->uid);
+    return type == WKIM_CHANNEL_INFO || type == WKIM_CHANNEL_CUSTOMER_SERVICE;
+}
+
 static enum im_refusal permission_to_send(const struct im_actor *s)
 {
     const uint8_t type = s->id->channel_type;
@@ -133,22 +146,29 @@ static enum im_refusal permission_to_send(const struct im_actor *s)
         return IM_REFUSED_CHANNEL_SEND_BAN; /* everybody: those of the open types as well */
     if (s->is->im->opt.clients.listed)
         return permission_check_lists(s, permission_takes_part(s));
-    if (type == WKIM_CHANNEL_INFO || type == WKIM_CHANNEL_CUSTOMER_SERVICE)
-        return IM_PERMITTED;
-    if (type == WKIM_CHANNEL_AGENT && wkim_channel_id_peer(s->id, s->uid).n)
-        return IM_PERMITTED;
-    if (type == WKIM_CHANNEL_VISITORS && wk_slice_eq(s->id->stored, s->uid))
-        return IM_PERMITTED;
-    return type == 0 ? IM_REFUSED_CHANNEL_TYPE : permission_check_lists(s, false);
+    if (!permission_needs_no_list(s))
+        return type == 0 ? IM_REFUSED_CHANNEL_TYPE : permission_check_lists(s, false);
+    return s->is->im->opt.clients.deny_mutes ? IM_PERMITTED
+                                             : permission_check(s, WK_LIST_DENY, IM_REFUSED_DENIED);
+}
+
+/* Whether it is a room or an info channel that others than its subscribers may read. */
+static bool permission_is_public(const struct im_actor *s)
+{
+    if (s->id->channel_type == WKIM_CHANNEL_INFO)
+        return s->row->allow_stranger || s->is->im->opt.clients.public_info;
+    return s->row->open;
 }
 
 static enum im_refusal permission_to_read(const struct im_actor *s)
 {
     if (s->id->channel_type == WKIM_CHANNEL_PERSON) /* blocking leaves the history readable */
         return permission_takes_part(s) ? IM_PERMITTED : IM_REFUSED_NO_SUBSCRIBER;
-    const enum im_refusal why = permission_check(s, WK_LIST_DENY, IM_REFUSED_DENIED);
-    if (why != IM_PERMITTED || s->id->channel_type == WKIM_CHANNEL_INFO || s->row->open ||
-        permission_takes_part(s))
+    /* The deny list is all that keeps somebody out of a room. */
+    const bool only_mutes = s->is->im->opt.clients.deny_mutes && !s->row->open;
+    const enum im_refusal why =
+        only_mutes ? IM_PERMITTED : permission_check(s, WK_LIST_DENY, IM_REFUSED_DENIED);
+    if (why != IM_PERMITTED || permission_is_public(s) || permission_takes_part(s))
         return why;
     return permission_check(s, WK_LIST_SUBSCRIBER, IM_REFUSED_NO_SUBSCRIBER);
 }
@@ -217,8 +237,11 @@ enum im_refusal im_may(const struct im_actor *a, enum wkim_action action)
         return permission_check_flags(a, true); /* last, because a ban alone expels nobody */
     if (why != IM_PERMITTED || !im_action_writes(action))
         return why;
-    if (action == IM_ACTION_ADMINISTER)
-        return permission_check_roles(a, action);
+    if (action == IM_ACTION_ADMINISTER) {
+        if (a->is->im->opt.clients.deny_mutes) /* then reading has not looked at that list */
+            why = permission_check(a, WK_LIST_DENY, IM_REFUSED_DENIED);
+        return why == IM_PERMITTED ? permission_check_roles(a, action) : why;
+    }
     why = permission_to_send(a);
     return why == IM_PERMITTED && (action == IM_ACTION_PIN || (a->row->has_roles && !a->trusted))
                ? permission_check_roles(a, action)
@@ -285,11 +308,10 @@ uint64_t im_erased_to(const struct wk_row_channel *row, const wkim_channel_id *i
     return 0;
 }
 
-static int permission_first_seq(const struct im_actor *a, enum wkim_action action, uint64_t *out)
+static int permission_first_seq(const struct im_actor *a, uint64_t *out)
 {
     const struct wk_channel_key key = { a->id->channel_type, a->id->base };
     const struct im_members *told = a->known->lists[WK_LIST_SUBSCRIBER];
-    const uint8_t history = a->row->history ? a->row->history : a->is->im->opt.history;
     struct wk_row_member member = { 0 };
     struct im_bounds bounds = { 0 };
 
@@ -304,9 +326,7 @@ static int permission_first_seq(const struct im_actor *a, enum wkim_action actio
         *out = erased_to + 1;
         return WKIM_OK;
     }
-    if (history ? history != WK_HISTORY_JOINED : action != WKIM_ACTION_SEARCH || told)
-        return WKIM_OK;
-    if (permission_takes_part(a) || a->row->open)
+    if (!im_history_is_joined(a->is->im, a->row) || permission_takes_part(a) || a->row->open)
         return WKIM_OK;
     int rc = permission_member_row(a, told ? WK_LIST_SOURCE : WK_LIST_SUBSCRIBER, &member);
     *out = member.join_seq;
@@ -330,7 +350,7 @@ int im_may_from(const struct im_actor *a, enum wkim_action action, uint64_t *fir
 {
     const int rc = im_code_of_reason(im_refusal_reason(im_may(a, action)));
 
-    return rc == WKIM_OK ? permission_first_seq(a, action, first_seq) : rc;
+    return rc == WKIM_OK ? permission_first_seq(a, first_seq) : rc;
 }
 
 enum im_refusal im_permit_peer(struct im_slot *is, const wkim_channel_id *id, wkim_slice from,

@@ -1,5 +1,6 @@
 /* What a SEND will read (cluster/prefetch.h).  It is too frequent for a dry run of its apply. */
 #include "im/message/internal.h"
+#include "im/client.h"
 #include "cluster/prefetch.h"
 #include "im/channel/file_links.h"
 #include "im/channel/load.h"
@@ -20,7 +21,7 @@ uint32_t im_receiver_parts(const struct im *im, uint8_t type)
         return 0;
     if (im_source_owns(im, type))
         return 1u << WK_LIST_SOURCE;
-    return 1u << WK_LIST_SUBSCRIBER | (im->opt.clients.listed ? IM_PART_RULES : 0);
+    return 1u << WK_LIST_SUBSCRIBER | (im->opt.clients.deny_mutes ? 0 : IM_PART_RULES);
 }
 
 struct send {

@@ -3,6 +3,7 @@
  * answer names get their conversation rows by a command of their own, which is in the log before
  * the message that made them known.  First messages wait here for their charge (new_chat.c). */
 #include "im/message/internal.h"
+#include "im/client.h"
 #include <wkim/channel.h>
 #include "im/channel/channel.h"
 #include "im/deliver/pace.h"
@@ -89,7 +90,7 @@ static void source_want_of_channel(const struct im_slot *is, const struct im_sen
     w->lists = 1u << IM_SOURCE_SUBSCRIBERS;
     if (checked)
         w->lists |= 1u << IM_SOURCE_ALLOW | 1u << IM_SOURCE_DENY;
-    if (is->im->opt.clients.listed) /* denied members get no copy */
+    if (!is->im->opt.clients.deny_mutes) /* denied members get no copy */
         w->lists |= 1u << IM_SOURCE_DENY;
     if (is->im->opt.source.info && !open)
         w->lists |= 1u << IM_SOURCE_INFO;
@@ -336,7 +337,8 @@ static int source_gather(struct im_slot *is, struct wants *w, uint64_t since, st
     bool all = source_system_known(is, w, since), busy = false;
 
     k->members = w->lists != 0;
-    const bool for_delivery = is->im->opt.clients.listed && w->lists & 1u << IM_SOURCE_SUBSCRIBERS;
+    const bool for_delivery =
+        !is->im->opt.clients.deny_mutes && w->lists & 1u << IM_SOURCE_SUBSCRIBERS;
     if (all && source_any_system(is, w)) /* they are on no list */
         w->lists &= 1u << IM_SOURCE_SUBSCRIBERS | 1u << IM_SOURCE_INFO |
                     (for_delivery ? 1u << IM_SOURCE_DENY : 0);

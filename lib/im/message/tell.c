@@ -50,14 +50,15 @@ static bool tell_may_read(struct telling *t, wkim_slice uid)
 static int tell_find_lists(const struct telling *t, struct im_readers_query *q)
 {
     struct im_channel *ch = t->reader.ch;
+    const bool only_mutes = t->reader.is->im->opt.clients.deny_mutes;
 
     q->list = t->known.members ? WK_LIST_SOURCE : WK_LIST_SUBSCRIBER;
     q->members = t->known.lists[WK_LIST_SUBSCRIBER];
-    q->denied = t->known.lists[WK_LIST_DENY];
+    q->denied = only_mutes ? NULL : t->known.lists[WK_LIST_DENY];
     if (t->known.members)
         return WKIM_OK;
     const int rc = im_channel_list(t->reader.is, ch, WK_LIST_SUBSCRIBER, &q->members);
-    if (rc != WKIM_OK || !ch->row.n_deny)
+    if (rc != WKIM_OK || !ch->row.n_deny || only_mutes)
         return rc;
     return im_channel_list(t->reader.is, ch, WK_LIST_DENY, &q->denied);
 }

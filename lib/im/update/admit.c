@@ -393,7 +393,7 @@ enum wk_call_result im_update_handle(struct im_slot *is, struct wk_call *c)
         im_update_result(c, rc);
         return WK_CALL_DONE;
     }
-    if (c->op == IM_REACTION_COUNTS ||
+    if ((c->op == IM_REACTION_COUNTS && !(u.flags & IM_UPDATE_AS_USER)) ||
         (c->op == IM_UPDATES && u.include & IM_INCLUDE_FOR_VIEWERS) ||
         (c->op == IM_PIN && !(u.flags & IM_UPDATE_AS_USER)) ||
         (admit_replaces(c->op) && !(u.flags & IM_UPDATE_ENFORCE))) {

@@ -65,10 +65,3 @@ enum im_refusal im_client_may(struct im *im, uint32_t shard, const struct wk_rec
                ? IM_REFUSED_SOURCE_SILENT
                : why;
 }
-
-wkim_slice im_client_addressee(const struct im *im, const wkim_channel_id *id, wkim_slice from)
-{
-    const bool asks = id->channel_type == WKIM_CHANNEL_PERSON || im->opt.clients.listed;
-
-    return asks ? im_addressee(id, from) : wk_slice(NULL, 0);
-}

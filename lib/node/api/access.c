@@ -20,6 +20,68 @@ int wk_api_target_enforce(struct wk_api_target *t, wkim_slice login_uid, int act
     return WKIM_OK;
 }
 
+static void access_fill_refusal(struct wk_api_call *a, struct wkim_reply *r)
+{
+    (void)a;
+    if (r->code == WKIM_EDENIED)
+        r->refusal = "channel_not_accessible";
+}
+
+static void access_end_unsent(struct wk_api_call *a, int code)
+{
+    a->call.code = code;
+    a->fill = access_fill_refusal;
+    wk_api_done(&a->call);
+}
+
+static void access_on_checked(struct wk_call *c)
+{
+    struct wk_api_call *waiting = WK_CONTAINER(c, struct wk_api_call, call)->parent;
+    const int rc = c->code == WKIM_OK ? wk_api_started(waiting->node) : c->code;
+
+    if (rc == WKIM_OK)
+        wk_call_send(waiting->node->cluster, &waiting->call);
+    else
+        access_end_unsent(waiting, rc);
+    wk_api_done(c);
+}
+
+int wk_api_target_send_for(struct wk_api_target *t, wkim_slice reader, uint16_t op, uint32_t slot,
+                           uint8_t layout,
+                           void (*fill)(struct wk_api_call *a, struct wkim_reply *r), wkim_queue *q,
+                           uint64_t tag)
+{
+    struct wk_api_call *waiting = NULL, *check = NULL;
+    struct wk_buf in = WK_BUF_INIT;
+
+    if (!reader.n) {
+        wk_buf_fini(&t->id);
+        return wk_api_send(t->node, op, slot, &t->request, layout, fill, WK_LIT(""), q, tag);
+    }
+    int rc = wk_api_check_uid("login_uid", reader);
+    if (rc == WKIM_OK)
+        rc = wk_api_prepare(&waiting, t->node, op, slot, &t->request, WK_LIT(""), q, tag);
+    if (!waiting) {
+        wk_buf_fini(&t->request);
+        wk_buf_fini(&t->id);
+        return rc;
+    }
+    waiting->layout = layout;
+    waiting->fill = fill;
+    im_read_as_encode(&in, &(struct im_read_as){ .uid = reader, .action = WKIM_ACTION_READ });
+    im_channel_key_encode(&in, t->key.type, t->key.id);
+    wk_buf_fini(&t->id);
+    rc = wk_api_prepare(&check, t->node, IM_READ_AS, t->slot, &in, WK_LIT(""), NULL, 0);
+    if (!check) {
+        access_end_unsent(waiting, rc);
+        return WKIM_OK;
+    }
+    check->parent = waiting;
+    check->call.done = access_on_checked;
+    wk_call_send(t->node->cluster, &check->call);
+    return WKIM_OK;
+}
+
 wkim_slice wkim_as_user(wkim_slice uid)
 {
     const bool user =

@@ -3,9 +3,10 @@
 #include "node/client.h"
 #include "node/node.h"
 
-static int command_sync(wkim_node *n, uint16_t op, wkim_slice uid, uint32_t limit, wkim_queue *q,
-                        uint64_t tag)
+int wk_commands_sync(wkim_node *n, wkim_slice uid, uint32_t limit, bool enforce, wkim_queue *q,
+                     uint64_t tag)
 {
+    const uint16_t op = enforce ? IM_CMD_SYNC_AS : IM_CMD_SYNC;
     struct wk_buf in = WK_BUF_INIT;
     int rc = wk_api_ready_uid(n, uid);
 
@@ -20,12 +21,7 @@ static int command_sync(wkim_node *n, uint16_t op, wkim_slice uid, uint32_t limi
 int wkim_command_sync(wkim_node *n, wkim_slice uid, uint32_t limit, wkim_queue *q, uint64_t tag)
 {
     WK_REMOTE_WRITE(&uid, &limit);
-    return command_sync(n, IM_CMD_SYNC, uid, limit, q, tag);
-}
-
-int wk_commands_as(wkim_node *n, wkim_slice uid, uint32_t limit, wkim_queue *q, uint64_t tag)
-{
-    return command_sync(n, IM_CMD_SYNC_AS, uid, limit, q, tag);
+    return wk_commands_sync(n, uid, limit, true, q, tag);
 }
 
 int wkim_command_ack(wkim_node *n, wkim_slice uid, uint64_t last_message_seq, wkim_queue *q,

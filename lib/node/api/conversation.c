@@ -1,10 +1,13 @@
 #include "node/reply.h"
 #include "base/hash.h"
+#include "base/level.h"
 #include "base/limits.h"
 #include "im/answer.h"
 #include "im/state_requests.h"
 #include "im/sync_requests.h"
+#include "node/api/target.h"
 #include "node/catch_up.h"
+#include "node/client.h"
 #include "node/node.h"
 
 /* Writes the number of keys, then each key, with `seq` behind it where wanted.  On failure *in is
@@ -97,18 +100,20 @@ int wkim_conversation_sync(wkim_node *n, const wkim_conversation_query *given, w
 
     if (rc != WKIM_OK)
         return rc;
+    const bool enforce = c->enforce != WKIM_ENFORCE_OFF;
     if (c->n_channels)
         return conversation_sync_named(
-            n, c->enforce ? IM_CONV_SYNC_CHANNELS_AS : IM_CONV_SYNC_CHANNELS, c->uid, c->channels,
+            n, enforce ? IM_CONV_SYNC_CHANNELS_AS : IM_CONV_SYNC_CHANNELS, c->uid, c->channels,
             c->n_channels, c->recents, q, tag);
-    return conversation_sync_all(n, c->enforce ? IM_CONV_SYNC_AS : IM_CONV_SYNC, c, false, q, tag);
+    return conversation_sync_all(n, enforce ? IM_CONV_SYNC_AS : IM_CONV_SYNC, c, false, q, tag);
 }
 
 int wk_node_sync(wkim_node *n, const wkim_conversation_query *c, struct wk_sync_options how,
                  wkim_queue *q, uint64_t tag)
 {
     const bool all = how.catch_up && !c->only_unread;
-    const uint16_t plain = c->enforce || how.catch_up ? IM_CONV_SYNC_AS : IM_CONV_SYNC;
+    const bool enforce = c->enforce != WKIM_ENFORCE_OFF;
+    const uint16_t plain = enforce || how.catch_up ? IM_CONV_SYNC_AS : IM_CONV_SYNC;
 
     return conversation_sync_all(n, all ? IM_CONV_CATCH_UP : plain, c, how.partial, q, tag);
 }
@@ -147,7 +152,7 @@ int wkim_conversation_unread(wkim_node *n, wkim_slice uid, wkim_queue *q, uint64
     wk_buf_u32(&in, 0);
     wk_buf_varint(&in, 0);
     wk_buf_varint(&in, 0);
-    return wk_api_send(n, IM_CONV_SYNC, wk_api_slot(n, uid), &in, WK_REPLY_CONVERSATIONS,
+    return wk_api_send(n, IM_CONV_SYNC_AS, wk_api_slot(n, uid), &in, WK_REPLY_CONVERSATIONS,
                        conversation_fill_unread, wk_slice(NULL, 0), q, tag);
 }
 
@@ -156,8 +161,8 @@ int wkim_conversation_sync_channels(wkim_node *n, wkim_slice uid, const wkim_cha
                                     uint64_t tag)
 {
     WK_REMOTE_READ(&uid, &channels, &n_channels, &recents);
-    return conversation_sync_named(n, IM_CONV_SYNC_CHANNELS, uid, channels, n_channels, recents, q,
-                                   tag);
+    return conversation_sync_named(n, IM_CONV_SYNC_CHANNELS_AS, uid, channels, n_channels, recents,
+                                   q, tag);
 }
 
 int wkim_conversation_channels(wkim_node *n, wkim_slice uid, wkim_queue *q, uint64_t tag)
@@ -184,59 +189,82 @@ static int conversation_check_pair(wkim_slice uid, wkim_slice channel_id, uint8_
                : WKIM_OK;
 }
 
-static int conversation_move(wkim_node *n, wkim_slice uid, wkim_slice id, uint8_t type,
-                             uint8_t kind, uint64_t count, wkim_queue *q, uint64_t tag)
+static int conversation_move(wkim_node *n, const struct wk_conversation_move *m, uint8_t kind,
+                             wkim_queue *q, uint64_t tag)
 {
-    struct wk_buf in = WK_BUF_INIT;
-    uint32_t slot;
-    int rc = wk_api_ready_uid(n, uid);
+    struct wk_api_target t;
+    int rc = wk_api_ready_uid(n, m->uid);
 
     if (rc == WKIM_OK)
-        rc = wk_api_check_id("channel_id", id);
+        rc = wk_api_check_id("channel_id", m->channel_id);
+    if (rc == WKIM_OK && !m->enforce) /* the access rule has its own refusal */
+        rc = conversation_check_pair(m->uid, m->channel_id, m->channel_type);
     if (rc == WKIM_OK)
-        rc = conversation_check_pair(uid, id, type);
+        rc = wk_api_target(&t, n, m->channel_type, m->channel_id, m->uid);
     if (rc != WKIM_OK)
         return rc;
-    wk_buf_str(&in, uid);
-    rc = wk_api_put_channel(n, &in, type, id, uid, &slot);
-    if (rc != WKIM_OK) {
-        wk_buf_fini(&in);
-        return rc;
-    }
-    wk_buf_u8(&in, kind);
-    wk_buf_u64(&in, count);
-    wk_buf_u64(&in, wk_clock_wall_ms(n->clock));
-    return wk_api_send(n, IM_CONV_MOVE, wk_api_slot(n, uid), &in, WK_REPLY_NONE, NULL,
-                       wk_slice(NULL, 0), q, tag);
+    wk_buf_str(&t.request, m->uid);
+    im_channel_key_encode(&t.request, t.key.type, t.key.id);
+    wk_buf_u8(&t.request, kind);
+    wk_buf_u64(&t.request, m->unread > 0 ? (uint64_t)m->unread : 0);
+    wk_buf_u64(&t.request, wk_clock_wall_ms(n->clock));
+    return wk_api_target_send_for(&t, m->enforce ? m->uid : WK_LIT(""), IM_CONV_MOVE,
+                                  wk_api_slot(n, m->uid), WK_REPLY_NONE, NULL, q, tag);
+}
+
+int wk_conversation_clear_unread(wkim_node *n, const struct wk_conversation_move *m, wkim_queue *q,
+                                 uint64_t tag)
+{
+    return conversation_move(n, m, IM_CONV_CLEAR, q, tag);
+}
+
+int wk_conversation_set_unread(wkim_node *n, const struct wk_conversation_move *m, wkim_queue *q,
+                               uint64_t tag)
+{
+    return conversation_move(n, m, IM_CONV_SET, q, tag);
+}
+
+int wk_conversation_activate(wkim_node *n, const struct wk_conversation_move *m, wkim_queue *q,
+                             uint64_t tag)
+{
+    return conversation_move(n, m, IM_CONV_SHOW, q, tag);
 }
 
 int wkim_conversation_clear_unread(wkim_node *n, wkim_slice uid, wkim_slice channel_id,
                                    uint8_t channel_type, wkim_queue *q, uint64_t tag)
 {
     WK_REMOTE_WRITE(&uid, &channel_id, &channel_type);
-    return conversation_move(n, uid, channel_id, channel_type, IM_CONV_CLEAR, 0, q, tag);
+    const struct wk_conversation_move m = { uid, channel_id, channel_type, true, 0 };
+
+    return conversation_move(n, &m, IM_CONV_CLEAR, q, tag);
 }
 
 int wkim_conversation_set_unread(wkim_node *n, wkim_slice uid, wkim_slice channel_id,
                                  uint8_t channel_type, int64_t unread, wkim_queue *q, uint64_t tag)
 {
     WK_REMOTE_WRITE(&uid, &channel_id, &channel_type, &unread);
-    return conversation_move(n, uid, channel_id, channel_type, IM_CONV_SET,
-                             unread > 0 ? (uint64_t)unread : 0, q, tag);
+    const struct wk_conversation_move m = { uid, channel_id, channel_type, true, unread };
+
+    return conversation_move(n, &m, IM_CONV_SET, q, tag);
 }
 
 int wkim_conversation_delete(wkim_node *n, wkim_slice uid, wkim_slice channel_id,
                              uint8_t channel_type, wkim_queue *q, uint64_t tag)
 {
     WK_REMOTE_WRITE(&uid, &channel_id, &channel_type);
-    return conversation_move(n, uid, channel_id, channel_type, IM_CONV_HIDE, 0, q, tag);
+    /* Anybody may take a channel off their own list. */
+    const struct wk_conversation_move m = { uid, channel_id, channel_type, false, 0 };
+
+    return conversation_move(n, &m, IM_CONV_HIDE, q, tag);
 }
 
 int wkim_conversation_activate(wkim_node *n, wkim_slice uid, wkim_slice channel_id,
                                uint8_t channel_type, wkim_queue *q, uint64_t tag)
 {
     WK_REMOTE_WRITE(&uid, &channel_id, &channel_type);
-    return conversation_move(n, uid, channel_id, channel_type, IM_CONV_SHOW, 0, q, tag);
+    const struct wk_conversation_move m = { uid, channel_id, channel_type, true, 0 };
+
+    return conversation_move(n, &m, IM_CONV_SHOW, q, tag);
 }
 
 int wkim_command_bind(wkim_node *n, wkim_slice uid, wkim_slice channel_id, uint8_t channel_type,
@@ -259,9 +287,10 @@ int wkim_command_bind(wkim_node *n, wkim_slice uid, wkim_slice channel_id, uint8
         wk_buf_fini(&sid);
         return rc;
     }
+    const uint8_t grant = wkim_node_level(n) >= WK_LEVEL_9 ? IM_CONV_BIND : IM_CONV_SHOW;
     wk_buf_str(&in, uid);
     im_channel_key_encode(&in, channel_type, wk_buf_slice(&sid));
-    wk_buf_u8(&in, bind ? IM_CONV_SHOW : IM_CONV_DROP);
+    wk_buf_u8(&in, bind ? grant : IM_CONV_DROP);
     wk_buf_u64(&in, 0);
     wk_buf_u64(&in, wk_clock_wall_ms(n->clock));
     wk_buf_fini(&sid);
@@ -362,7 +391,7 @@ static void conversation_fill_list(struct wk_api_call *a, struct wkim_reply *r)
 static int conversation_send_list(wkim_node *n, const wkim_conversation_page *p,
                                   const struct cursor *t, wkim_queue *q, uint64_t tag)
 {
-    const uint16_t op = p->enforce ? IM_CONV_LIST_AS : IM_CONV_LIST;
+    const uint16_t op = p->enforce == WKIM_ENFORCE_OFF ? IM_CONV_LIST : IM_CONV_LIST_AS;
     const wkim_slice uid = p->uid;
     struct wk_buf in = WK_BUF_INIT, text = WK_BUF_INIT;
 

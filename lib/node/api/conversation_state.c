@@ -96,7 +96,8 @@ static int state_send(wkim_node *n, enum im_conv_action action,
     wkim_channel_id id;
     wkim_channel_id_read(&id, t.key.type, t.key.id);
     const bool foreign = t.key.type == WKIM_CHANNEL_PERSON && !wkim_channel_id_peer(&id, c.uid).n;
-    if ((id.command || foreign) && !c.enforce) { /* the access rule has its own refusal */
+    const bool enforce = c.enforce != WKIM_ENFORCE_OFF;
+    if ((id.command || foreign) && !enforce) { /* the access rule has its own refusal */
         wk_buf_fini(&t.id);
         return wk_refuse(WKIM_EINVAL, "channel_id is a command channel, or a pair without uid");
     }
@@ -104,7 +105,7 @@ static int state_send(wkim_node *n, enum im_conv_action action,
                                      .key = t.key,
                                      .action = (uint8_t)action,
                                      .seq = c.message_seq,
-                                     .enforce = c.enforce != 0,
+                                     .enforce = enforce,
                                      .fields = c.fields,
                                      .mute_until = (uint64_t)wk_api_seconds(c.mute_until),
                                      .pinned = c.pinned != 0,
@@ -168,7 +169,8 @@ int wkim_conversation_unread_total(wkim_node *n, wkim_slice uid, int enforce, wk
 
     if (rc != WKIM_OK)
         return rc;
-    im_conv_unread_encode(&in, &(struct im_conv_unread){ .uid = uid, .enforce = enforce != 0 });
+    im_conv_unread_encode(
+        &in, &(struct im_conv_unread){ .uid = uid, .enforce = enforce != WKIM_ENFORCE_OFF });
     return wk_api_send(n, IM_CONV_UNREAD, wk_api_slot(n, uid), &in, WK_REPLY_NONE, state_fill_total,
                        WK_LIT(""), q, tag);
 }

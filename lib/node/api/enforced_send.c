@@ -63,7 +63,7 @@ static void enforced_go(struct wk_enforced *e)
 {
     wkim_channel_id id = { 0 };
     const wkim_slice from = enforced_sender(e, &id);
-    const wkim_slice to = im_client_addressee(e->ns->node->im, &id, from);
+    const wkim_slice to = im_addressee(&id, from);
 
     if (e->ns->offers_stopped) {
         e->then(e, IM_REFUSED_STOPPING);

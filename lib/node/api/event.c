@@ -280,7 +280,7 @@ int wkim_event_sync(wkim_node *n, const wkim_event_range *given, wkim_queue *q, 
                                     .limit = r->limit,
                                     .include_private = r->include_private == 1,
                                     .from_uid = from };
-    if (r->enforce)
+    if (wk_api_enforces(r->enforce, r->login_uid))
         return event_sync_enforced(n, r, &query, q, tag);
     const bool peer =
         event_put_peer(&in, IM_EVENT_SYNC, r->channel_type, r->channel_id, from, r->client_msg_no);

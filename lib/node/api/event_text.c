@@ -5,6 +5,7 @@
 #include "base/base64.h"
 #include "base/json_write.h"
 #include "im/event/lane.h"
+#include "node/api/target.h"
 #include "node/node.h"
 #include "proto/content.h"
 
@@ -33,8 +34,9 @@ static int event_check_options(const wkim_event *e, enum im_event_kind kind)
         return wk_refuse(WKIM_EINVAL, "text_offset is only for a stream.delta with append_only");
     if (e->allow_longer && (!e->append_only || kind == IM_EVENT_SNAPSHOT))
         return wk_refuse(WKIM_EINVAL, "allow_longer is only for a delta or end with append_only");
-    if (e->enforce ? !e->login_uid.p || wk_slice_blank(e->login_uid) : e->login_uid.n != 0)
-        return wk_refuse(WKIM_EINVAL, "enforce and login_uid, the acting user, go together");
+    if ((e->login_uid.n && !e->login_uid.p) ||
+        (wk_api_enforces(e->enforce, e->login_uid) && wk_slice_blank(e->login_uid)))
+        return wk_refuse(WKIM_EINVAL, "login_uid must name the acting user");
     return WKIM_OK;
 }
 
@@ -59,6 +61,8 @@ int wkim_event_put(wkim_node *n, const wkim_event *given, wkim_queue *q, uint64_
     }
     if (!e.from_uid.n)
         e.from_uid = e.login_uid;
+    if (e.enforce == WKIM_ENFORCE_OFF)
+        e.login_uid = WK_LIT("");
     if (rc == WKIM_OK)
         rc = wk_event_put_as(n, &e, e.login_uid, e.append_only ? (int64_t)e.text_offset : -1, q,
                              tag);

@@ -101,6 +101,8 @@ static int message_send(wkim_node *n, const wkim_send *given, bool http, wkim_qu
         rc = message_check_given(&s);
     if (rc != WKIM_OK)
         return rc;
+    if (s.enforce == WKIM_ENFORCE_OFF)
+        s.enforce = 0;
     if (s.channel_type == 0 && !s.keep_type_zero)
         s.channel_type = WKIM_CHANNEL_PERSON;
     rc = wk_message_call(&a, n, s, q, tag);
@@ -173,7 +175,7 @@ int wkim_message_sync(wkim_node *n, const wkim_message_range *given, wkim_queue 
         return wk_api_view(n, &r, q, tag);
     if (rc == WKIM_OK)
         rc = wk_api_target(&t, n, r.channel_type, r.channel_id, r.login_uid);
-    if (rc == WKIM_OK && r.enforce)
+    if (rc == WKIM_OK && wk_api_enforces(r.enforce, r.login_uid))
         rc = wk_api_target_enforce(&t, r.login_uid, WKIM_ACTION_READ, IM_MESSAGE_SYNC);
     if (rc != WKIM_OK)
         return rc;
@@ -227,7 +229,7 @@ static int message_put_find(struct wkim_node *n, const wkim_message_find *f, siz
         rc = message_check_lists(f);
     if (rc == WKIM_OK)
         rc = wk_api_target(t, n, f->channel_type, f->channel_id, f->login_uid);
-    if (rc == WKIM_OK && f->enforce)
+    if (rc == WKIM_OK && wk_api_enforces(f->enforce, f->login_uid))
         rc = wk_api_target_enforce(t, f->login_uid, WKIM_ACTION_READ, IM_MESSAGE_GET);
     if (rc == WKIM_OK)
         message_put_names(f, payload_max, t);
@@ -262,19 +264,24 @@ int wkim_message_trace(wkim_node *n, const wkim_message_find *given, wkim_queue 
 
     if (rc == WKIM_OK)
         rc = WK_SIZED_IN(&find, given, "wkim_message_find");
-    if (rc == WKIM_OK && find.enforce)
-        rc = wk_refuse(WKIM_EINVAL, "enforce is for wkim_message_get only");
     if (rc == WKIM_OK && (f->n_seqs || f->n_ids + f->n_client_msg_nos != 1))
         rc = wk_refuse(WKIM_EINVAL, "one message is traced, by one of ids or client_msg_nos");
     if (rc == WKIM_OK)
         rc = message_check_lists(f);
     if (rc != WKIM_OK)
         return rc;
+    const bool for_user = wk_api_enforces(f->enforce, f->login_uid);
+    if (for_user && (!f->login_uid.n || !f->channel_id.n))
+        return wk_refuse(WKIM_EINVAL, "a trace for a user needs login_uid and channel_id");
+    find.enforce = WKIM_ENFORCE_OFF; /* the request is a plain one; the check goes before it */
     if (message_names_channel(f))
         rc = message_put_find(n, f, 1, 0, &t);
     else
         message_put_names(f, 0, &t);
-    return rc ? rc : wk_api_target_send(&t, IM_TRACE, WK_REPLY_JSON, message_fill_trace, q, tag);
+    if (rc != WKIM_OK)
+        return rc;
+    return wk_api_target_send_for(&t, for_user ? f->login_uid : WK_LIT(""), IM_TRACE, t.slot,
+                                  WK_REPLY_JSON, message_fill_trace, q, tag);
 }
 
 int wkim_message_get(wkim_node *n, const wkim_message_find *given, wkim_queue *q, uint64_t tag)
@@ -301,15 +308,32 @@ static void message_fill_last(struct wk_api_call *a, struct wkim_reply *r)
         WK_REPLY_ANSWER(r, NEWEST, newest, .message_seq = a->call.number[0]);
 }
 
+static void message_fill_last_seen(struct wk_api_call *a, struct wkim_reply *r)
+{
+    const wkim_message *m = wkim_reply_message(r, 0);
+
+    (void)a;
+    if (r->code == WKIM_OK)
+        WK_REPLY_ANSWER(r, NEWEST, newest, .message_seq = m ? m->message_seq : 0);
+}
+
 int wkim_message_last(wkim_node *n, wkim_slice login_uid, wkim_slice channel_id,
                       uint8_t channel_type, int with_message, wkim_queue *q, uint64_t tag)
 {
     WK_REMOTE_READ(&login_uid, &channel_id, &channel_type, &with_message);
     struct wk_api_target t;
-    const int rc = wk_api_target(&t, n, channel_type, channel_id, login_uid);
+    /* Only a page of history leaves out what is hidden from a user. */
+    const uint16_t op = login_uid.n && with_message ? IM_MESSAGE_SYNC : IM_MESSAGE_LAST;
+    int rc = wk_api_target(&t, n, channel_type, channel_id, login_uid);
 
+    if (rc == WKIM_OK && login_uid.n)
+        rc = wk_api_target_enforce(&t, login_uid, WKIM_ACTION_READ, op);
     if (rc != WKIM_OK)
         return rc;
+    if (op == IM_MESSAGE_SYNC) {
+        im_range_encode(&t.request, &(struct im_range){ .key = t.key, .limit = 1 });
+        return wk_api_target_send(&t, op, WK_REPLY_RECORDS, message_fill_last_seen, q, tag);
+    }
     im_last_encode(&t.request, &(struct im_last){ .key = t.key, .with_message = with_message });
     return wk_api_target_send(&t, IM_MESSAGE_LAST, WK_REPLY_RECORDS, message_fill_last, q, tag);
 }
@@ -331,6 +355,12 @@ int wkim_message_own(wkim_node *n, wkim_slice login_uid, wkim_slice channel_id,
                      uint8_t channel_type, wkim_queue *q, uint64_t tag)
 {
     WK_REMOTE_READ(&login_uid, &channel_id, &channel_type);
+    return wk_message_own(n, login_uid, channel_id, channel_type, true, q, tag);
+}
+
+int wk_message_own(wkim_node *n, wkim_slice login_uid, wkim_slice channel_id, uint8_t channel_type,
+                   bool enforce, wkim_queue *q, uint64_t tag)
+{
     struct wk_api_target t;
     int rc = wk_api_ready(n, channel_id);
 
@@ -345,10 +375,19 @@ int wkim_message_own(wkim_node *n, wkim_slice login_uid, wkim_slice channel_id,
                                         .hidden = UINT64_MAX };
     im_heads_encode(&t.request, &(struct im_heads){ .uid = login_uid });
     im_heads_item_encode(&t.request, &item);
-    return wk_api_target_send(&t, IM_HEADS, WK_REPLY_NONE, message_fill_own, q, tag);
+    return wk_api_target_send_for(&t, enforce ? login_uid : WK_LIT(""), IM_HEADS, t.slot,
+                                  WK_REPLY_NONE, message_fill_own, q, tag);
 }
 
 /* ---- delete ---------------------------------------------------------------------------------- */
+
+static int message_check_backend(uint64_t enforce, wkim_slice login_uid)
+{
+    if (!wk_api_enforces(enforce, login_uid))
+        return WKIM_OK;
+    const int rc = wk_api_check_uid("login_uid", login_uid);
+    return rc != WKIM_OK ? rc : wk_refuse(WKIM_EDENIED, WK_BACKEND_ONLY);
+}
 
 static void message_fill_deleted(struct wk_api_call *a, struct wkim_reply *r)
 {
@@ -363,8 +402,8 @@ int wkim_message_delete(wkim_node *n, const wkim_message_find *given, wkim_queue
     wkim_message_find f;
     int rc = WK_SIZED_IN(&f, given, "wkim_message_find");
 
-    if (rc == WKIM_OK && f.enforce)
-        rc = wk_refuse(WKIM_EINVAL, "enforce is for wkim_message_get only");
+    if (rc == WKIM_OK)
+        rc = message_check_backend(f.enforce, f.login_uid);
     if (rc == WKIM_OK)
         rc = message_put_find(n, &f, IM_DELETE_MAX, 0, &t);
     return rc ? rc : wk_api_target_send(&t, IM_DELETE, WK_REPLY_NONE, message_fill_deleted, q, tag);
@@ -382,8 +421,10 @@ int wkim_history_delete(wkim_node *n, wkim_slice login_uid, wkim_slice channel_i
 {
     WK_REMOTE_WRITE(&login_uid, &channel_id, &channel_type, &through_seq);
     struct wk_api_target t;
-    const int rc = wk_api_target(&t, n, channel_type, channel_id, login_uid);
+    int rc = message_check_backend(0, login_uid);
 
+    if (rc == WKIM_OK)
+        rc = wk_api_target(&t, n, channel_type, channel_id, login_uid);
     if (rc != WKIM_OK)
         return rc;
     im_trim_encode(&t.request, &(struct im_trim){ .key = t.key, .through = through_seq });
@@ -414,6 +455,8 @@ int wkim_limits_set(wkim_node *n, wkim_slice login_uid, wkim_slice channel_id, u
     wkim_limits l;
     int rc = wk_api_ready(n, channel_id);
 
+    if (rc == WKIM_OK)
+        rc = message_check_backend(0, login_uid);
     if (rc == WKIM_OK)
         rc = WK_SIZED_IN(&l, given, "wkim_limits");
     if (rc == WKIM_OK)
@@ -472,5 +515,6 @@ int wkim_limits_get(wkim_node *n, wkim_slice login_uid, wkim_slice channel_id, u
     if (rc != WKIM_OK)
         return rc;
     im_channel_key_encode(&t.request, t.key.type, t.key.id);
-    return wk_api_target_send(&t, IM_LIMITS_GET, WK_REPLY_NUMBERS, message_fill_limits, q, tag);
+    return wk_api_target_send_for(&t, login_uid, IM_LIMITS_GET, t.slot, WK_REPLY_NUMBERS,
+                                  message_fill_limits, q, tag);
 }

@@ -18,6 +18,17 @@ int wk_api_target(struct wk_api_target *t, struct wkim_node *n, uint8_t type, wk
 /* access.c: puts the access rule in front of `op`.  Call it before encoding the request.  A failure
  * frees the target. */
 int wk_api_target_enforce(struct wk_api_target *t, wkim_slice login_uid, int action, uint16_t op);
+/* Whether a call with this `enforce` and this user follows the access rule (wkim/access.h). */
+static inline bool wk_api_enforces(uint64_t enforce, wkim_slice uid)
+{
+    return enforce ? enforce != WKIM_ENFORCE_OFF : uid.n != 0;
+}
+/* access.c: wk_api_target_send, for an operation that knows no reader and shows no message.  It
+ * runs in `slot`, if `reader` is empty or may read the channel. */
+int wk_api_target_send_for(struct wk_api_target *t, wkim_slice reader, uint16_t op, uint32_t slot,
+                           uint8_t layout,
+                           void (*fill)(struct wk_api_call *a, struct wkim_reply *r), wkim_queue *q,
+                           uint64_t tag);
 /* wk_api_send of t->request; frees the buffers. */
 int wk_api_target_send(struct wk_api_target *t, uint16_t op, uint8_t layout,
                        void (*fill)(struct wk_api_call *a, struct wkim_reply *r), wkim_queue *q,

@@ -8,6 +8,7 @@
 #include "node/api/notify_cmd.h"
 #include "node/api/view.h"
 #include "node/checks.h"
+#include "node/client.h"
 
 #define PAGE_DEFAULT 100
 #define PLACEHOLDER "{\"type\":1006,\"content\":\"This message was recalled\"}"
@@ -242,13 +243,14 @@ static int update_replace(wkim_node *n, uint16_t op, const wkim_edit *given, wki
         rc = update_check("request_id", e.request_id, false, WKIM_REQUEST_ID_BYTES_MAX);
     if (rc != WKIM_OK)
         return rc;
+    const bool enforce = wk_api_enforces(e.enforce, e.login_uid);
     const struct im_update u = { .key = { e.channel_type, e.channel_id },
                                  .uid = e.login_uid,
                                  .message_id = (uint64_t)e.message_id,
                                  .version = e.expected_version,
                                  .epoch = e.expected_epoch,
                                  .window_ms = e.window_ms,
-                                 .flags = (uint8_t)((e.enforce ? IM_UPDATE_ENFORCE : 0) |
+                                 .flags = (uint8_t)((enforce ? IM_UPDATE_ENFORCE : 0) |
                                                     (e.check_epoch ? IM_UPDATE_CHECK_EPOCH : 0)),
                                  .request_id = e.request_id,
                                  .payload = e.payload.n ? e.payload : WK_LIT(PLACEHOLDER) };
@@ -282,12 +284,13 @@ static int update_reaction(wkim_node *n, uint16_t op, const wkim_react *given, w
         rc = update_page_size(r.limit, &limit);
     if (rc != WKIM_OK)
         return rc;
+    const bool enforce = wk_api_enforces(r.enforce, r.login_uid);
     const struct im_update u = { .key = { r.channel_type, r.channel_id },
                                  .uid = r.login_uid,
                                  .message_id = (uint64_t)r.message_id,
                                  .page_size = limit,
                                  .flags = (uint8_t)((r.on ? IM_UPDATE_ON : 0) |
-                                                    (r.enforce ? IM_UPDATE_AS_USER : 0)),
+                                                    (enforce ? IM_UPDATE_AS_USER : 0)),
                                  .emoji = r.emoji,
                                  .after_uid = r.after };
     return update_send(n, op, u, q, tag);
@@ -310,6 +313,19 @@ int wkim_reaction_counts(wkim_node *n, wkim_slice login_uid, wkim_slice channel_
                          uint64_t tag)
 {
     WK_REMOTE_READ(&login_uid, &channel_id, &channel_type, &first_seq, &last_seq);
+    const struct im_update u = { .key = { channel_type, channel_id },
+                                 .uid = login_uid,
+                                 .flags = login_uid.n ? IM_UPDATE_AS_USER : 0,
+                                 .seq = first_seq,
+                                 .last_seq = last_seq };
+
+    return update_send(n, IM_REACTION_COUNTS, u, q, tag);
+}
+
+int wk_reaction_counts_of_page(wkim_node *n, wkim_slice login_uid, wkim_slice channel_id,
+                               uint8_t channel_type, uint64_t first_seq, uint64_t last_seq,
+                               wkim_queue *q, uint64_t tag)
+{
     const struct im_update u = { .key = { channel_type, channel_id },
                                  .uid = login_uid,
                                  .seq = first_seq,
@@ -385,12 +401,13 @@ int wkim_updates_sync(wkim_node *n, const wkim_updates_query *u, wkim_queue *q, 
         rc = update_page_size(query.limit, &limit);
     if (rc != WKIM_OK)
         return rc;
+    const bool enforce = wk_api_enforces(query.enforce, query.login_uid);
     const struct im_update request = {
         .key = { query.channel_type, query.channel_id },
         .uid = query.login_uid,
         .page_size = limit,
         .flags = (uint8_t)((query.include & WKIM_INCLUDE_REACTIONS ? IM_UPDATE_WITH_REACTIONS : 0) |
-                           (query.enforce ? IM_UPDATE_AS_USER : 0) |
+                           (enforce ? IM_UPDATE_AS_USER : 0) |
                            (query.include & WKIM_INCLUDE_RECEIPTS ? IM_UPDATE_WITH_RECEIPTS : 0)),
         .include =
             query.include & (WKIM_INCLUDE_DELETIONS | WKIM_INCLUDE_STREAMS | WKIM_INCLUDE_PINS),

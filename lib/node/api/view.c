@@ -79,7 +79,7 @@ int wk_api_view(wkim_node *n, const wkim_message_range *r, wkim_queue *q, uint64
 
     if (rc == WKIM_OK)
         rc = wk_api_target(&t, n, r->channel_type, r->channel_id, r->login_uid);
-    if (rc == WKIM_OK && r->enforce)
+    if (rc == WKIM_OK && wk_api_enforces(r->enforce, r->login_uid))
         rc = wk_api_target_enforce(&t, r->login_uid, WKIM_ACTION_READ, IM_MESSAGE_VIEW);
     if (rc != WKIM_OK)
         return rc;

@@ -407,7 +407,7 @@ static wkim_slice send_addressee(const struct wk_conn *c, const struct wk_send *
     if (s->channel_type == WKIM_CHANNEL_GROUP)
         return wk_slice(NULL, 0);
     wkim_channel_id_read(&id, s->channel_type, stored_id);
-    return im_client_addressee(c->node->im, &id, c->im.uid);
+    return im_addressee(&id, c->im.uid);
 }
 
 static enum im_refusal send_make_call(struct wk_conn *c, struct send_op *op,

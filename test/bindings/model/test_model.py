@@ -68,7 +68,7 @@ class RealModel(srv.Running, unittest.TestCase):
         self.assertEqual(self.server.post("/message/send", {**chat, "from_uid": "anna", "payload": payload, "wait": 1})[0], 200)
 
         def ended():
-            [row] = self.server.post("/channel/messagesync", {**chat, "login_uid": "anna", "limit": 1})[1]["messages"]
+            [row] = self.server.post("/channel/messagesync", {**chat, "login_uid": "anna", "enforce": False, "limit": 1})[1]["messages"]
             return row.get("event_meta", {}).get("state", "open") != "open" and row
         row = srv.wait_for(ended, 300, "the end of the answer")
         meta, text = row["event_meta"], base64.b64decode(row.get("stream_data", "")).decode()

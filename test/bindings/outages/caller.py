@@ -16,7 +16,7 @@ def message_calls(node, user, other, group, spare, first):
         "message_send/user": node.send(group, "text", from_uid=user, enforce=True, **GROUP),
         "message_send/direct": node.send(user, "text", from_uid=user, client_msg_no=other, enforce=True),
         "message_send_many/user": send_many(node, wkim.Outgoing(group, "text", from_uid=user, **GROUP)),
-        "message_edit": updates.edit(first, "text", notify_cmd=True),
+        "message_edit": updates.edit(first, "text", notify_cmd=True, enforce=False),
         "message_edit/user": updates.edit(first + 1, "text", enforce=True),
         "message_revoke/user": updates.revoke(first + 2, enforce=True),
         "reaction_set/user": updates.react(first, "+"),

@@ -126,7 +126,12 @@ static void own_tells_the_newest_message_of_the_user(void **state)
     static const char *const from[] = { "u1", "u2", "u1", "u3" };
     static const char *const numbers[] = { "a", "b", "c", "d" };
     int64_t last;
+    const wkim_slice members[] = { text("u1"), text("u2"), text("nobody") };
 
+    assert_int_equal(wkim_channel_list_change(t.n, WKIM_LIST_SUBSCRIBER, WKIM_LIST_OP_ADD,
+                                              text("g1"), WKIM_CHANNEL_GROUP, members, 3, t.q, 0),
+                     WKIM_OK);
+    assert_int_equal(take_code(t.q), WKIM_OK);
     assert_int_equal(own_seq("u1", "g1", &last), 0);
     assert_int_equal(last, 0);
     for (int i = 0; i < 4; i++) {
@@ -140,6 +145,9 @@ static void own_tells_the_newest_message_of_the_user(void **state)
     assert_int_equal(own_seq("u2", "g1", &last), 2);
     assert_int_equal(own_seq("nobody", "g1", &last), 0);
     assert_int_equal(last, 4);
+    assert_int_equal(wkim_message_own(t.n, text("u3"), text("g1"), WKIM_CHANNEL_GROUP, t.q, 0),
+                     WKIM_OK);
+    assert_int_equal(take_code(t.q), WKIM_EDENIED);
     assert_int_equal(wkim_message_own(t.n, text(""), text("g1"), WKIM_CHANNEL_GROUP, t.q, 0),
                      WKIM_EINVAL);
 }
@@ -148,7 +156,6 @@ static void a_range_without_limit_has_the_default(void **state)
 {
     (void)state;
     wkim_message_range range = { .size = sizeof(range),
-                                 .login_uid = text("u1"),
                                  .channel_id = text("g1"),
                                  .channel_type = WKIM_CHANNEL_GROUP,
                                  .limit = -1 };

@@ -63,8 +63,9 @@ static int edit(int64_t id, uint64_t version, const char *request_id, const char
 
 static int recall(const char *uid, int64_t id)
 {
-    const wkim_edit e = request(uid, id);
+    wkim_edit e = request(uid, id);
 
+    e.enforce = WKIM_ENFORCE_OFF;
     return wkim_message_revoke(t.n, &e, t.q, 0);
 }
 
@@ -177,7 +178,6 @@ static void author_window_and_epoch_are_checked(void **state)
     wkim_edit e = request("bob", first);
     (void)state;
 
-    e.enforce = 1;
     answer(wkim_message_revoke(t.n, &e, t.q, 0), "not_author");
     e.login_uid = text("ann");
     e.window_ms = 1;

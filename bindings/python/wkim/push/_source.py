@@ -84,7 +84,7 @@ class Embedded(Source):
         return {message.message_seq: None if message.revoker else message.payload for message in found}
 
     async def first_seq(self, uid: str, chat: Chat) -> int:
-        return int((await self._node.retention_get(chat.id, login_uid=uid, channel_type=chat.type)).first_seq)
+        return int((await self._node.retention_get(chat.id, login_uid=uid, channel_type=chat.type, enforce=False)).first_seq)
 
     async def standing(self, uid: str, chat: Chat) -> Standing:
         channels = [ChannelPosition(chat.id, chat.type)]
@@ -132,7 +132,8 @@ class Api(Source):
                 for one in found["messages"] or ()}
 
     async def first_seq(self, uid: str, chat: Chat) -> int:
-        found = await self._read("/channel/retention", {"login_uid": uid, "channel_id": chat.id, "channel_type": chat.type})
+        found = await self._read("/channel/retention", {"login_uid": uid, "channel_id": chat.id, "channel_type": chat.type,
+                                                        "enforce": "false"})
         return int(found["first_message_seq"])
 
     async def standing(self, uid: str, chat: Chat) -> Standing:

@@ -31,7 +31,7 @@ void write_messages(wkim::Node &node)
     row("message_send/user", viewer.send(message));
     row("message_send/direct",
         viewer.send({ .to = wkim::person(user), .payload = "text", .client_msg_no = other }));
-    row("message_edit", updates.edit_and_notify({ .id = id, .payload = "text" }));
+    row("message_edit", updates.edit_and_notify({ .id = id, .payload = "text", .enforce = false }));
     row("message_edit/user", updates.edit({ .id = id + 1, .payload = "text", .enforce = true }));
     row("message_revoke/user", updates.revoke({ .id = id + 2, .enforce = true }));
     row("reaction_set/user", updates.react(id, "+"));

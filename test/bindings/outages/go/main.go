@@ -47,7 +47,7 @@ func messageCalls() calls {
 			}
 			return err
 		},
-		"message_edit":        func() error { return errorOf(updates.EditAndNotify(ctx, wkim.Edit{ID: id, Payload: text})) },
+		"message_edit":        func() error { return errorOf(updates.EditAndNotify(ctx, wkim.Edit{ID: id, Payload: text, Unchecked: true})) },
 		"message_edit/user":   func() error { return errorOf(updates.Edit(ctx, wkim.Edit{ID: id + 1, Payload: text, Enforce: true})) },
 		"message_revoke/user": func() error { return errorOf(updates.Revoke(ctx, wkim.Edit{ID: id + 2, Enforce: true})) },
 		"reaction_set/user":   func() error { return updates.React(ctx, id, "+", true) },

@@ -297,7 +297,7 @@ class Cluster:
             start, more = 1, True
             while more:
                 page = self.api.post("/channel/messagesync", **channel, login_uid=f"{self.prefix}u{number * self.options.members}",
-                                     start_message_seq=start, pull_mode=1, limit=PAGE)
+                                     start_message_seq=start, pull_mode=1, limit=PAGE, enforce=False)
                 messages = page.get("messages") or []
                 seen.update(message["client_msg_no"] for message in messages)
                 more = bool(messages and page.get("more"))

@@ -373,8 +373,8 @@ static void command_heads_done(struct wk_scatter *heads)
  * a row that the back-end has bound, which is marked as activated. */
 static bool command_needs_access(const struct im_conv_item *it)
 {
-    return it->type != WKIM_CHANNEL_TEMP && it->type != WKIM_CHANNEL_PERSON && !it->row.activated &&
-           it->head.newest_seq >= it->from;
+    return it->type != WKIM_CHANNEL_TEMP && it->type != WKIM_CHANNEL_PERSON &&
+           !it->row.activated && it->head.newest_seq >= it->from;
 }
 
 static void command_access_done(struct wk_scatter *access)

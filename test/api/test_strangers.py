@@ -143,7 +143,7 @@ class Memory(Strangers):
             self.assertEqual(s.post("/message/send", {"from_uid": "ann", "channel_id": "g", "channel_type": 2,
                                                       "payload": payload})[0], 200)
         status, answer = s.post("/channel/messagesync", {"login_uid": "ann", "channel_id": "g", "channel_type": 2,
-                                                         "limit": 30})
+                                                         "limit": 30, "enforce": False})
         self.assertEqual((status, [m["payload"] for m in answer["messages"]]), (200, [payload] * 30))
 
     @srv.timed
@@ -368,22 +368,22 @@ class Answers(Strangers):
 
     def test_a_channel_named_often_is_not_repeated_without_end(self):
         channel = {"channel_id": "g", "channel_type": 2, "limit": 100}
-        status, answer = self.ask("/channel/messagesyncbatch", {"login_uid": "ann", "items": [channel] * 100})
+        status, answer = self.ask("/channel/messagesyncbatch", {"login_uid": "ann", "enforce": False, "items": [channel] * 100})
         cut = [i for i in answer["items"] if i["messages"] and i["more"]]
         left_out = [i["error"] for i in answer["items"] if "error" in i]
         self.assertEqual((status, len(cut) + len(left_out)), (200, 100))
         self.assertIn(len(cut), range(16, 50))
-        status, answer = self.ask("/conversation/syncMessages", {"uid": "ann", "msg_count": 100,
+        status, answer = self.ask("/conversation/syncMessages", {"uid": "ann", "msg_count": 100, "enforce": False,
                                                                  "channels": [channel] * 100})
         self.assertEqual((status, [i["more"] for i in answer]), (200, [1] * 100))
-        status, answer = self.ask("/conversation/syncByChannels", {"uid": "ann", "msg_count": 100,
+        status, answer = self.ask("/conversation/syncByChannels", {"uid": "ann", "msg_count": 100, "enforce": False,
                                                                    "channels": [channel] * 100})
         self.assertEqual((status, [i["last_msg_seq"] for i in answer]), (200, [20] * 100))
         if srv.TIMED:
             self.assertLess(self.most - self.before, 900 * MEGABYTE)
 
     def test_many_long_answers_at_once_hold_up_nobody(self):
-        body = json.dumps({"login_uid": "ann", "channel_id": "g", "channel_type": 2, "limit": 100}).encode()
+        body = json.dumps({"login_uid": "ann", "enforce": False, "channel_id": "g", "channel_type": 2, "limit": 100}).encode()
         crowd = self.crowd(self.server, 100)
         for sock in crowd:
             sock.sendall(head("/channel/messagesync", len(body)) + body)
@@ -399,7 +399,7 @@ class Answers(Strangers):
             self.assertLess(self.most - self.before, 600 * MEGABYTE)
 
     def test_long_questions_hold_up_no_short_ones(self):
-        body = json.dumps({"login_uid": "ann", "channel_id": "g", "channel_type": 2,
+        body = json.dumps({"login_uid": "ann", "enforce": False, "channel_id": "g", "channel_type": 2,
                            "client_msg_nos": ["unknown-%d" % i for i in range(30000)]}).encode()
         crowd = self.crowd(self.server, 10)
         for sock in crowd:
@@ -407,7 +407,7 @@ class Answers(Strangers):
         while not any(map(answered, crowd)):
             time.sleep(0.01)
         self.assertEqual(self.server.post("/channel/messagesync", {
-            "login_uid": "ann", "channel_id": "g", "channel_type": 2, "limit": 1})[0], 200)
+            "login_uid": "ann", "enforce": False, "channel_id": "g", "channel_type": 2, "limit": 1})[0], 200)
         if srv.TIMED:
             self.assertLess(sum(map(answered, crowd)), 6)
 

@@ -220,7 +220,7 @@ class Calls(Folder):
         self.assertEqual([m.text for m in found], ["one", "two", "three"])
         trace = node.trace(message_id=two.message_id)
         self.assertEqual((trace.stored.message_seq, trace.receivers.list[0].uid), (2, "bob"))
-        self.assertRaises(wkim.Refused, node.history_delete, "bob", 2, login_uid="alice")
+        self.assertRaisesRegex(wkim.Error, "EDENIED", node.history_delete, "bob", 2, login_uid="alice")
         node.history_delete("bob", 2, login_uid="alice", enforce=False)
         node.retention_set("bob", login_uid="alice", enforce=False, max_messages=7, max_age_s=wkim.UNLIMITED)
         limits = node.retention_get("bob", login_uid="alice")

@@ -91,7 +91,7 @@ clientJwt:                        # clients may sign in with a JWT (docs/feature
   #audienceClaim: aud
   #uidClaim: sub
   #profileClaims: true            # name and picture fill the profile (docs/features/people.md)
-  #closeOnExpiry: false           # close a connection when its token expires
+  #closeOnExpiry: true            # close a connection when its token expires
 
 # ---- what clients may send (docs/features/access.md) ---------------------------------------------------
 clients:

@@ -57,9 +57,8 @@ typedef struct wkim_hook_request {
  * webhook.httpAddr, webhook.grpcAddr, webhook.inProcess and webhook.inProcessEvents is set, nothing
  * is recorded.  With the last, q gets those events even while a service sends webhooks.
  *
- * msg.offline names the recipients without a connected master device.  Only stored tokens have a
- * device level, so in process and without tokenAuthOn any connection counts, unless an address gets
- * the event too. */
+ * msg.offline names the recipients who did not get the message on a connection.  For a user with a
+ * stored token of level 1, only a connection of that level counts. */
 WKIM_API int wkim_node_hooks(wkim_node *n, wkim_queue *q);
 /* Owned by the reply.  NULL: it is no request, or there is no memory (then answer with 0: it comes
  * again). */

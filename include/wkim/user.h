@@ -19,7 +19,8 @@ WKIM_API int wkim_user_token_set_expiring(wkim_node *n, wkim_slice uid, wkim_sli
                                           uint32_t expire_s, wkim_queue *q, uint64_t tag);
 /* device_flag -1: every device, custom flags and those without a token included.
  * A single flag without a stored token is left alone: WKIM_OK.  With clientJwt.keys it is signed
- * out as well, and the JWTs issued until now are revoked. */
+ * out as well, and the JWTs issued until now are revoked: for every flag, unless they have the
+ * claim device_flag. */
 WKIM_API int wkim_user_device_quit(wkim_node *n, wkim_slice uid, int device_flag, wkim_queue *q,
                                    uint64_t tag);
 /* As wkim_user_device_quit, and also ends the connections that have no stored token, on all nodes;

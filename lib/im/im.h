@@ -135,7 +135,8 @@ struct im_options {
     const struct wk_clock *clock; /* borrowed; NULL: the system's */
     const _Atomic uint32_t *level; /* the feature level, borrowed; NULL: the newest */
     bool token_auth;            /* tokenAuthOn */
-    bool any_device_counts;     /* as online for msg.offline; false: only a master device does */
+    bool any_device_counts;     /* as online for msg.offline, also if the user has a master */
+    bool only_masters_count;    /* also if the user has none; any_device_counts wins */
     bool lists_sender;          /* msg.offline names the sender too */
     bool event_names_peer, event_quotes_id; /* compat: peerChannelIds, stringEventIds */
     bool allowlist_off_of_person;

@@ -162,6 +162,8 @@ struct im_login {
     struct im_written written;
     uint8_t flag, level;      /* of the device */
     bool kicked, send_ban;
+    bool locked_out;          /* it has lost its access (user/lockout.c): nothing is delivered */
+    bool any_flag;            /* as in im_grant */
     bool coming;              /* IM_LOGIN is not answered yet: nothing is delivered */
     bool heard;               /* its node names it (im_logins_heard) */
     bool missed;              /* it lacks a message: it is closed, and gets nothing newer */
@@ -183,8 +185,15 @@ struct im_user {
     uint32_t n_logins, n_statuses; /* the second: of logins that have a status */
     uint32_t logins_of_flag[IM_COUNTED_FLAGS], statuses_of_flag[IM_COUNTED_FLAGS];
     bool kicks_unsettled;     /* a node has named a login that may push out others, or lose */
+    bool has_master;          /* user/master.c */
     uint16_t uid_len;
     uint8_t uid[];
+};
+
+/* The device flags that the slot's revocations name, of whichever user (user/revoke.c). */
+struct im_revoked_flags {
+    uint8_t bits[(UINT8_MAX + 1) / 8 + 1]; /* the first one stands for all devices */
+    bool loaded;                           /* false: the store may have others */
 };
 
 /* Messages applied in this round whose rows are not in the store yet. */
@@ -257,6 +266,7 @@ struct im_slot {
     bool status_scan;          /* connections of an earlier leader are still to be told of */
     struct im_events *events;
     struct im_changes changes;
+    struct im_revoked_flags revoked;
     struct im_restored restored;
     struct im_summaries {
         uint64_t epoch;         /* channel/summary.c; 0: the slot has none */

@@ -18,6 +18,7 @@ struct im_grant {
     uint64_t issued_ms;  /* 0: unknown, so any revocation applies */
     uint64_t expires_ms; /* 0: never */
     uint8_t level;       /* enum wkim_device_level */
+    bool any_flag;       /* a JWT without the claim device_flag: every sign-out revokes it */
 };
 
 struct im_verifier {

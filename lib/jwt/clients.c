@@ -116,6 +116,7 @@ static enum im_refusal clients_check_claims(const struct clients *c, const struc
     const json_t *end = json_object_get(claims, "exp");
     uint64_t start_ms;
 
+    out->any_flag = !flag;
     out->level = clients_number_is(level, WKIM_DEVICE_MASTER);
     if (!json_is_number(end) || !clients_time(end, &out->expires_ms) ||
         !clients_time(json_object_get(claims, "iat"), &out->issued_ms) ||

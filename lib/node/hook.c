@@ -396,6 +396,7 @@ static int hook_setup_events(struct wkim_node *n, struct im_options *o, struct w
         in_process && !n->set.token_auth && !hook_wants(n, TO_ADDRESS, WK_WEBHOOK_OFFLINE);
     o->lists_sender = wk_compat(n->cfg, WK_COMPAT_ANY_DEVICE_ONLINE);
     o->any_device_counts |= o->lists_sender;
+    o->only_masters_count = wk_preset(n->cfg, WK_PRESET_WUKONGIM2);
     return WKIM_OK;
 }
 

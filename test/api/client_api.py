@@ -147,10 +147,9 @@ def check_revocations(test, server, scene):
     """A node that has accepted a token lets work begin beside its next check.  Each route is the first call after
     a revocation of its own, on a node that has accepted the token and, in a cluster, did not revoke it."""
     nodes = getattr(server, "nodes", [server])
-    signed = sign(sub="insider")
     for i, (method, path) in enumerate(ROUTES):
         flag, revoking, asked = 10 + i, nodes[i % len(nodes)], nodes[(i + 1) % len(nodes)]
-        callers = Caller(asked, "insider", flag=flag), Caller(asked, "insider", signed, flag)
+        callers = Caller(asked, "insider", flag=flag), Caller(asked, "insider", sign(sub="insider", device_flag=flag), flag)
         for caller in callers:
             caller.ok("/channel/messagesync", **ROOM)
         test.assertEqual(revoking.post("/user/device_quit", {"uid": "insider", "device_flag": flag})[0], 200)

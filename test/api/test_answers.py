@@ -60,15 +60,6 @@ class Answers(srv.Running, unittest.TestCase):
         server.post("/conn/kick", {"uid": "ann", "conn_id": ids["ann"], "node_id": 1001, "op_node_id": 1001})
         self.assertEqual(ann.wait("DISCONNECT")["reason"], "server kick")
 
-    def test_only_the_ban_of_the_console_changes_the_text_of_a_kick(self):
-        server = self.serve({"managerToken": "manager"}, token="manager")
-        ann, bob = self.connect(server, "ann"), self.connect(server, "bob")
-        ids = {c["uid"]: c["id"] for c in server.call("GET", "/connz")[1]["connections"]}
-        server.post("/channel/info", {"channel_id": "ann", "channel_type": 1, "ban": 1})
-        server.post("/conn/kick", {"uid": "ann", "conn_id": ids["ann"]})
-        self.assertEqual(server.call("POST", "/manager/v1/user/ban", {"uid": "bob", "banned": True}, port="manager")[0], 200)
-        self.assertEqual([c.wait("DISCONNECT")["reason"] for c in (ann, bob)], ["server kick", "the user is banned"])
-
     def test_bytes_of_messages_are_counted_apart_from_those_of_packets(self):
         server = self.serve({"disableEncryption": True})
         ann, bob = self.connect(server, "ann"), self.connect(server, "bob")

@@ -132,17 +132,29 @@ class SignIn(Keys, srv.Running, unittest.TestCase):
         self.assertEqual(self.reason(s, sign(sub="____manager"), uid="____manager"), REFUSED)
 
     def test_signing_out_revokes_earlier_tokens(self):
-        s, token = self.start(), sign()
+        s, token, of_another = self.start(), sign(), sign(device_flag=9)
         client = self.connect(s, token, flag=1)
         self.quit(s, 1)
         self.assertIsNotNone(client.wait("DISCONNECT"))
         self.refused(s, token, "revoked", flag=1)
-        self.assertEqual(self.reason(s, token, flag=9), ACCEPTED)
+        self.refused(s, token, "revoked", flag=9)
+        self.assertEqual(self.reason(s, of_another, flag=9), ACCEPTED)
         self.quit(s, -1)
         s.kill()
         s.start()
-        self.refused(s, token, "revoked", flag=9)
+        self.refused(s, of_another, "revoked", flag=9)
         self.assertEqual(self.reason(s, sign(), flag=1), ACCEPTED)
+
+    def test_the_sign_out_of_any_flag_revokes_a_token_that_names_none_also_after_a_restart(self):
+        s = self.start()
+        for flag in 200, 255, 0, 7:
+            token = sign()
+            self.assertEqual(self.reason(s, token, flag=1), ACCEPTED)
+            self.quit(s, flag)
+            self.refused(s, token, "revoked", flag=1)
+            s.kill()
+            s.start()
+            self.refused(s, token, "revoked", flag=1)
 
     def test_a_token_that_entra_dated_back_counts_from_its_real_issue(self):
         s, before = self.start(), time.time() - 300
@@ -208,7 +220,7 @@ class SignIn(Keys, srv.Running, unittest.TestCase):
         self.assertEqual(self.reason(moved, "t", uid="ben"), ACCEPTED)
 
     def test_close_on_expiry_closes_without_a_disconnect(self):
-        closing, keeping = self.start(closeOnExpiry=True), self.start()
+        closing, keeping = self.start(), self.start(closeOnExpiry=False)
         lasting = self.connect(closing, sign(), flag=1)
         for seconds in 2, 8, 32:    # a busy machine needs a longer life of the token to sign in with it
             token = sign(exp=time.time() - 60 + seconds)

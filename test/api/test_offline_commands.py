@@ -28,7 +28,7 @@ class Commands(srv.Running, unittest.TestCase):
             "tlsAddr": f"tls://127.0.0.1:{tls}", "tlsConfig": files, "wssAddr": f"wss://127.0.0.1:{wss}",
             "wssConfig": files, "wsCompression": True, "managerToken": SECRET, "tokenAuthOn": True,
             "auth": {"users": ["root:root-pw:*"]}, "jwt": {"secret": SECRET},
-            "clientJwt": {"jwks": f"{url}/jwks", "issuer": url, "audience": "chat", "closeOnExpiry": True},
+            "clientJwt": {"jwks": f"{url}/jwks", "issuer": url, "audience": "chat"},
             "clientApi": {"addr": f"127.0.0.1:{client}", "notifyCmd": True}, "push": {"httpAddr": url, "badge": True},
             "files": {"s3": {"publicUrl": url, "bucket": "chat", "accessKey": "key", "secretKey": SECRET}},
             "webhook": {"httpAddr": url, "secret": SECRET, "before_send": {"enabled": True, "http_addr": url}},

@@ -5,6 +5,7 @@ reader's state changes, and the author goes on writing to the hidden messages an
 reader gets from then on may have a hidden marker.  The author must find those markers through the same outlets.
 
 A new route of the client port, or a new event for clients, needs an entry in OUTLETS and a row in TABLE, or a place in NO_ROW.
+lost_access.py has the readers who have lost their access as a whole.
 """
 import base64
 import itertools
@@ -254,8 +255,8 @@ READERS = {
 
 
 class Scene:
-    def __init__(self, server: Any, pushed: Pushed, name: str) -> None:
-        self.server, self.pushed, self.name, self.kind = server, pushed, name, READERS[name]
+    def __init__(self, server: Any, pushed: Pushed, name: str, kind: Reader | None = None) -> None:
+        self.server, self.pushed, self.name, self.kind = server, pushed, name, kind or READERS[name]
         channel_type = self.kind.channel_type
         author, uid = f"author-{name}", name + ("___vstr" if channel_type == 9 else "")
         named = [{"channel_id": other if channel_type == 1 else f"of-{name}", "channel_type": channel_type} for other in (uid, author)]

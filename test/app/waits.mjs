@@ -1,7 +1,10 @@
 // The adapter's waits: slow and lost responses, callbacks that never answer, and refused logins; part of offline.mjs.
 import assert from 'node:assert/strict';
+import { createHmac, randomUUID } from 'node:crypto';
 import { once } from 'node:events';
+import { writeFileSync } from 'node:fs';
 import { createServer } from 'node:http';
+import path from 'node:path';
 import { Server } from '../sdk/server.mjs';
 import { eventually } from '../sdk/suite.mjs';
 import { App, RUNS, same } from './client.mjs';
@@ -169,6 +172,32 @@ async function logins({ check, becomes, server }) {
     } finally {
       device.end();
       await limited.end();
+    }
+  });
+  await check('a JWT is renewed when it expires, while its connection is still open', async () => {
+    const signing = await Server.one({ clientApi: { addr: '127.0.0.1:5401' } });
+    const [device, secret, tokens] = [new Device(signing, 'renewing'), randomUUID(), []];
+    const part = (value) => Buffer.from(JSON.stringify(value)).toString('base64url');
+    device.token = () => {
+      const text = `${part({ alg: 'HS256' })}.${part({ sub: 'renewing', exp: Date.now() / 1000 + (tokens.length ? 3600 : 1) })}`;
+      tokens.push(`${text}.${createHmac('sha256', secret).update(text).digest('base64url')}`);
+      return tokens.at(-1);
+    };
+    try {
+      const keyFile = path.join(signing.folder, 'app.key');
+      writeFileSync(keyFile, secret);
+      signing.options.clientJwt = { keys: [`app:HS256:${keyFile}`] };
+      await signing.configure();
+      await signing.start();
+      const tab = await (await device.open({ limits: null })).synced();
+      await eventually('the next token', () => tokens.length === 2);
+      same(tab.links, ['connecting', 'online']);
+      tab.sdk.connectManager.reConnect();
+      await eventually('it is back', () => tab.syncs === 2);
+      same([tab.sdk.config.token, tokens.length], [tokens[1], 2]);
+    } finally {
+      device.end();
+      await signing.end();
     }
   });
   await check('a socket that never opens is named, and tried again', async () => {

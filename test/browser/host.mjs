@@ -49,7 +49,7 @@ export class Host {
       external: { wsAddr: `ws://127.0.0.1:${same}/ws` }, ...options });
     const keyFile = path.join(node.folder, 'app.key');
     await writeFile(keyFile, KEY);
-    node.options.clientJwt = { keys: [`app:HS256:${keyFile}`], closeOnExpiry: true };
+    node.options.clientJwt = { keys: [`app:HS256:${keyFile}`] };
     await node.configure();
     host.servers = [same, other, unlisted].map((port) => http.createServer((request, response) => host.answer(request, response))
       .on('upgrade', (request, socket) => host.tunnel(request, socket)).listen(port, '127.0.0.1'));

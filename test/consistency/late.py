@@ -49,6 +49,8 @@ class Webhooks(Follower):
 
     def prepare(self):
         self.open.clear()
+        # With a master device that is away, msg.offline names the watcher although it has other connections.
+        self.w.ok("/user/token", {"uid": WATCHER, "token": "master", "device_flag": 2, "device_level": 1})
         register(self.w, WATCHER, WATCHER)
 
     def complete(self):
@@ -84,8 +86,8 @@ class RepeatedRecvs(Follower):
     def prepare(self):
         for client in self.clients:
             client.close()
-        self.clients = [wkproto.login(node.tcp, WATCHER, flag=i, token=self.w.token(WATCHER, i), ack=False)
-                        for i, node in enumerate(self.w.nodes)]
+        self.clients = [wkproto.login(node.tcp, WATCHER, flag=flag, token=self.w.token(WATCHER, flag), ack=False)
+                        for flag, node in zip([0, 1, *range(3, 9)], self.w.nodes, strict=False)]
         for client in self.clients:
             self.w.case.addCleanup(client.close)
         self.earlier = set(self.w.model.messages)

@@ -143,7 +143,7 @@ def recorded_bodies_of_the_scenarios():
 
 
 def recorded_bodies_over_grpc():
-    with Run(more={"disableEncryption": False, "channel": {"subscriberCompressOfCount": 2}}) as r:
+    with Run(more={"compat": ["wukongim2"], "disableEncryption": False, "channel": {"subscriberCompressOfCount": 2}}) as r:
         same("bodies that differ", hook_bodies.grpc_group(r.server, r.hooks), [])
 
 

@@ -55,6 +55,21 @@ class Clients(Served):
         self.assertRegex(bot.communicate(timeout=LIMIT)[0], "EDENIED: .*NOT_ALLOW_SEND False\n.*none.so.*only wkim.client")
         self.assertEqual([m.text for m in service.history("bot", login_uid="ann")], ["好", "好好"])
 
+    def test_a_client_outlives_its_token(self):
+        service, tokens = self.serve({"tokenAuthOn": True, "clientApi.addr": "127.0.0.1:0"}), []
+        logins = queue.Queue()
+
+        def token():
+            tokens.append(f"t{len(tokens)}")
+            service.token_set("bot", tokens[-1], expire=5)
+            return tokens[-1]
+        bot = self.enter(SyncClient(service.address("wsAddr"), "bot", token=token, on_connect=lambda: logins.put(1),
+                                    catch_up=service.address("clientApi.addr")))
+        for _ in range(2):
+            logins.get(timeout=LIMIT)
+        service.send("bot", "later", from_uid="ann")
+        self.assertEqual(bot.receive(LIMIT).text, "later")
+
     def test_a_send_a_reply_and_a_stream_take_a_topic(self):
         service = self.serve({"tokenAuthOn": True, "clientApi.addr": "127.0.0.1:0", "clientApi.streams": True})
         for uid in "ann", "bot":

@@ -9,7 +9,7 @@ export interface ApiOptions {
   /** Where the proxy publishes clientApi.addr, such as "https://chat.example.com/im". */
   url: string;
   uid: string;
-  /** A function is called at first, and again whenever the server refuses its last token or the function does not answer. */
+  /** A function is called at first, and again whenever its last token expires or is refused, or the function does not answer. */
   token: string | (() => string | Promise<string>);
   /** The device flag that the token was issued for. The default, 1, is web. */
   deviceFlag?: number;
@@ -98,6 +98,13 @@ export function followSocket(api: ClientApi, connected: () => boolean): void {
   (requestsOf.get(api) as Requests).reachable = connected;
 }
 
+const renewalOf = new WeakMap<ClientApi, () => Promise<void>>();
+
+/** Fetches the next token while requests still use the last one. After a failure, the first 401 asks again. */
+export function renewToken(api: ClientApi): void {
+  renewalOf.get(api)?.().catch(() => undefined);
+}
+
 export class ClientApi {
   /** X-WK-Content-Epoch of the latest response that had one. */
   epoch = '0';
@@ -112,6 +119,7 @@ export class ClientApi {
     this.deviceFlag = options.deviceFlag ?? 1;
     this.requests = new Requests(options.platform && !options.fetch ? options.platform : fetchPlatform(options.fetch));
     requestsOf.set(this, this.requests);
+    renewalOf.set(this, () => this.renew());
   }
 
   token(): Promise<string> {
@@ -130,6 +138,13 @@ export class ClientApi {
   get<T = unknown>(path: string, query: Record<string, string | number> = {}, tries?: number): Promise<T> {
     const pairs = Object.entries(query).map(([name, value]) => `${name}=${encodeURIComponent(value)}`);
     return retrying(() => this.authorized<T>(pairs.length ? `${path}?${pairs.join('&')}` : path), tries);
+  }
+
+  private async renew(): Promise<void> {
+    const [{ token }, used] = [this.options, this.current];
+    if (typeof token === 'string') return;
+    const fresh = await this.askForToken(token);
+    if (this.current === used) this.current = Promise.resolve(fresh);
   }
 
   private async askForToken(ask: () => string | Promise<string>): Promise<string> {

@@ -1,6 +1,7 @@
 // Keeps the SDK connected. On its own, it gives up on a busy node and never renews its token.
 import type * as wk from 'wukongimjssdk';
-import { ApiError, backoffMs, followSocket } from './api.js';
+import { ApiError, backoffMs, followSocket, renewToken } from './api.js';
+import { fromBase64, toText } from './bytes.js';
 import type { ConnectionState, Context } from './context.js';
 import type { Liveness } from './liveness.js';
 import { eventFrame } from './packets.js';
@@ -10,11 +11,22 @@ const CONNECT_MS = 25_000;
 const [AUTH_FAIL, BANNED] = [2, 19];
 // After AUTH_FAIL, the request to /route renews the token, or ends the attempts.
 const RETRIED_REASONS = [0, AUTH_FAIL, 14, 15, 17, 18, 22];
+const TIMER_MS_MAX = 2 ** 31 - 1;
+
+/** The claim `exp` of a JWT in milliseconds, or NaN. */
+function expiryOf(token = ''): number {
+  try {
+    const claims = token.split('.')[1].replace(/-/g, '+').replace(/_/g, '/');
+    return (JSON.parse(toText(fromBase64(claims))) as { exp: number }).exp * 1000;
+  } catch {
+    return NaN;
+  }
+}
 
 export class Connection {
   private readonly manager: wk.ConnectManager;
   private link?: ConnectionState;
-  /** Until the next attempt. */
+  /** Until the next attempt, or while online until the token is renewed. */
   private timer?: ReturnType<typeof setTimeout>;
   /** From the opening of a socket until its CONNACK. The steps before it have their own limits. */
   private opening?: Silence;
@@ -85,6 +97,13 @@ export class Connection {
     this.context.emit('connection', next);
   }
 
+  // The server closes the connection a minute after the JWT's `exp`. By then the next token is at hand.
+  private enterOnline(): void {
+    const { api, im, serverTime } = this.context;
+    const ms = expiryOf(im.config.token) - serverTime();
+    this.enter({ state: 'online' }, ms < TIMER_MS_MAX ? () => renewToken(api) : undefined, Math.max(0, ms));
+  }
+
   private async attempt(open: (address: string) => void): Promise<void> {
     const { api, im } = this.context;
     const link: ConnectionState = { state: 'connecting' };
@@ -136,7 +155,7 @@ export class Connection {
       this.failures = 0;
       this.tokenRefused = false;
       this.manager.send(eventFrame('message_updates.enable', '{"enabled":true,"changes":true,"positions":true}'));
-      this.enter({ state: 'online' });
+      this.enterOnline();
     } else if (status === ConnectFail || status === ConnectKick) {
       this.manager.needReconnect = RETRIED_REASONS.includes(reason) && !(reason === AUTH_FAIL && this.tokenRefused);
       this.tokenRefused = reason === AUTH_FAIL;

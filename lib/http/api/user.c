@@ -3,6 +3,7 @@
 #include "http/decode.h"
 #include "http/reply_json.h"
 #include "http/route.h"
+#include "http/server.h"
 #include "http/text.h"
 #include "http/api/user_body.h"
 
@@ -85,7 +86,7 @@ void wk_api_user_token(struct wk_req *r)
 
 void wk_api_user_device_quit(struct wk_req *r)
 {
-    struct quit_body b = {0};
+    struct quit_body b = { .device_flag = wk_req_options(r)->preset[WK_PRESET_WUKONGIM2] ? 0 : -1 };
 
     if (wk_decode_object(r, &wk_body_device_quit, &b) != WKIM_OK)
         return;

@@ -40,8 +40,11 @@ bool im_report_lists(const struct im *im, const struct im_parcel *p, wkim_slice 
 
 bool im_report_counts_login(const struct im *im, const struct im_login *l)
 {
+    const bool needs_master =
+        !im->opt.any_device_counts && (im->opt.only_masters_count || l->user->has_master);
+
     return im_login_is_reachable(l) && !l->kicked && !l->coming &&
-           (l->level == WKIM_DEVICE_MASTER || im->opt.any_device_counts);
+           (l->level == WKIM_DEVICE_MASTER || !needs_master);
 }
 
 void im_report_note(struct im_report *r, uint32_t shard, wkim_slice uid, const struct im_user *u)

@@ -89,6 +89,8 @@ static void walk_push_event(struct wk_shard *s, struct im_walk *w, const struct 
         return;
     for (const struct wk_list *n = u->logins.next; n != &u->logins; n = n->next) {
         const struct im_login *l = WK_CONTAINER(n, struct im_login, link);
+        if (l->locked_out)
+            continue;
         if (walk_is_remote(l))
             im_post_add(s, w, slot, l);
         else
@@ -106,6 +108,8 @@ static void walk_push_message(struct wk_shard *s, struct im_walk *w, struct walk
 
     for (const struct wk_list *n = u->logins.next; n != &u->logins; n = n->next) {
         const struct im_login *l = WK_CONTAINER(n, struct im_login, link);
+        if (l->locked_out)
+            continue;
         const bool skips = im_parcel_skips(p, to->uid, l->conn, im_login_device(l));
         if (walk_is_remote(l)) {
             /* Its node skips the sender, too.  With equal lists parcels walk together there. */

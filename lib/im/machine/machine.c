@@ -209,6 +209,9 @@ static void machine_slot_lead(void *user, struct wk_slot *slot)
 
     (void)im_restored_load(is); /* after a failure, each call tries again */
     (void)im_due_load(is);
+    is->revoked.loaded = false;
+    if (is->im->opt.token_auth)
+        (void)im_revoked_flags_load(is);
     is->restored.paused = is->restored.state.phase != IM_RESTORE_OPEN;
     im_holders_lead(is);
     is->led_ms = wk_slot_shard(slot)->now_ms;
@@ -507,7 +510,7 @@ static void machine_forget_round(struct im_slot *is)
 
 static void machine_forget_rows(struct im_slot *is)
 {
-    is->mentions = is->replies = is->due.loaded = false;
+    is->mentions = is->replies = is->due.loaded = is->revoked.loaded = false;
     is->changes = (struct im_changes){ 0 };
     im_summaries_reset(is);
     im_sent_forget(is);

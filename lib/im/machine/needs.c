@@ -122,6 +122,8 @@ static void need_token(struct need *n)
 {
     need_channel(n);
     need_device(n, wk_cursor_u8(&n->rest));
+    if (im_user_find(n->is, n->key.id))
+        (void)im_master_exists(n->is, n->key.id);
 }
 
 static void need_devices(struct need *n)
@@ -137,20 +139,19 @@ static void need_quit(struct need *n)
 
     for (int flag = 0; all && flag <= UINT8_MAX; flag++)
         need_device(n, (uint8_t)flag);
+    (void)im_master_exists(n->is, n->key.id);
 }
 
 static void need_credentials(struct need *n)
 {
     struct wk_row_channel row;
-    uint64_t revoked_ms;
 
     const uint8_t flag = wk_cursor_u8(&n->rest);
     (void)im_channel_row(n->is, n->key.type, n->key.id, &row);
     if (!n->is->im->opt.token_auth)
         return;
     need_device(n, flag);
-    (void)im_revocation_get(n->is, n->key.id, flag, &revoked_ms);
-    (void)im_revocation_get(n->is, n->key.id, -1, &revoked_ms);
+    im_revocation_prefetch(n->is, n->key.id, flag);
     if (n->is->im->opt.clients.self_service ||
         n->is->im->opt.all_users) { /* im_claims_fill_profile */
         struct wk_buf bytes = WK_BUF_INIT;
@@ -165,6 +166,7 @@ static void need_login(struct need *n)
 {
     (void)wk_cursor_u64(&n->rest);
     need_credentials(n);
+    (void)im_master_exists(n->is, n->key.id);
 }
 
 static void need_epoch(struct need *n)
@@ -348,5 +350,7 @@ void im_prefetch_lead(struct im_slot *is)
     if (n.slot == 0)
         need_system_uids(&n);
     need_local_users(is);
+    if (is->im->opt.token_auth)
+        im_revoked_flags_prefetch(is);
     im_kept_each(is, im_send_apply_prefetch); /* finds each as its own duplicate, and so its row */
 }

@@ -208,6 +208,7 @@ static void owner_let_in(struct im_owner *o, struct im_conn *c, const struct wk_
 
     c->token_left_s = expires_ms && left_s <= UINT32_MAX ? (uint32_t)left_s : 0;
     c->level = (uint8_t)answer[0];
+    c->any_flag = answer[0] >> 9 & 1;
     c->login_index = answer[0] >> 16;
     c->login_no = answer[1];
     c->login_us = im_cutoff_now(o->im); /* the client syncs after its CONNACK */
@@ -331,8 +332,8 @@ void im_owner_event(struct im *im, uint32_t slot, uint64_t conn, const struct wk
         c->ops->event(c, e);
 }
 
-/* SENDs of a kicked connection are refused at once; it receives until its socket closes after the
- * delay, so that the client can read why.  A second kick changes nothing. */
+/* SENDs of a kicked connection are refused at once.  Its socket closes after the delay, so that the
+ * client can read why.  A second kick changes nothing. */
 void im_owner_kick(struct im *im, uint32_t slot, uint64_t conn, wkim_slice text, uint32_t delay_ms,
                    bool silent)
 {

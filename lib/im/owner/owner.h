@@ -57,6 +57,7 @@ struct im_conn {
     uint8_t device_flag, level;
     bool send_ban;                /* kept up to date by the leader */
     bool kicked;
+    bool any_flag;                /* as in im_grant; kept for the next leader */
     bool online;                  /* the leader has let it in */
     struct im_recent *recent;     /* of its shard */
     uint32_t who;                 /* stands for the uid there */
@@ -86,7 +87,7 @@ void im_owner_kick(struct im *im, uint32_t slot, uint64_t conn, wkim_slice text,
                    bool silent);
 /* login_no: of the last login that the leader had let in by then. */
 void im_owner_ban(struct im *im, uint32_t slot, uint64_t conn, bool send_ban, uint64_t login_no);
-/* Its user is banned: a login that is not answered yet is refused.  Who is online stays. */
+/* Its user is banned: a login that is not answered yet is refused. */
 void im_owner_refuse(struct im *im, uint32_t slot, uint64_t conn);
 void im_owner_close(struct im *im, uint32_t slot, uint64_t conn);
 

@@ -19,7 +19,7 @@ void im_owner_list(const struct im *im, uint32_t slot, struct wk_buf *out)
         wk_buf_u64(out, c->login_index);
         wk_buf_u8(out, c->device_flag);
         wk_buf_u8(out, c->level);
-        wk_buf_u8(out, (uint8_t)(c->kicked | c->send_ban << 1));
+        wk_buf_u8(out, (uint8_t)(c->kicked | c->send_ban << 1 | c->any_flag << 2));
         wk_buf_str(out, c->device_id);
     }
 }

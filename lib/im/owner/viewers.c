@@ -132,7 +132,8 @@ static void viewers_tell_settings(struct watched *w, wkim_slice data)
         struct im_conn *c = WK_CONTAINER(w->untold, struct im_subscription, link)->conn;
 
         w->untold = w->untold->next;
-        c->ops->event(c, &event);
+        if (!c->kicked)
+            c->ops->event(c, &event);
     }
     w->untold = NULL;
 }

@@ -45,19 +45,14 @@ static enum im_refusal authenticate_signed(struct im_slot *is, const struct im_c
 {
     const struct im_verifier *v = is->im->opt.verifier;
     const enum im_refusal why = v ? v->check(v, login, out) : IM_REFUSED_TOKEN_UNKNOWN;
-    const int flags[] = { login->device_flag, -1 };
+    uint64_t revoked_ms;
 
     if (why != IM_PERMITTED)
         return why == IM_REFUSED_TOKEN_UNKNOWN ? otherwise : why;
-    for (size_t i = 0; i < sizeof(flags) / sizeof(flags[0]); i++) {
-        uint64_t revoked_ms;
-
-        if (im_revocation_get(is, login->uid, flags[i], &revoked_ms) != WKIM_OK)
-            return IM_REFUSED_TOKEN_UNREADABLE;
-        if (revoked_ms && out->issued_ms <= revoked_ms)
-            return IM_REFUSED_JWT_REVOKED;
-    }
-    return IM_PERMITTED;
+    if (im_revocation_find(is, login->uid, login->device_flag, out->any_flag, &revoked_ms) !=
+        WKIM_OK)
+        return IM_REFUSED_TOKEN_UNREADABLE;
+    return revoked_ms && out->issued_ms <= revoked_ms ? IM_REFUSED_JWT_REVOKED : IM_PERMITTED;
 }
 
 enum im_refusal im_authenticate(struct im_slot *is, const struct im_credentials *login,

@@ -2,9 +2,6 @@
  * u8 flag, uid -> varint index of the command in the log, u8 it was a quit. */
 #include "im/user/user.h"
 
-const struct im_kick im_token_kick = { "账号在其他设备上登录", 10000 };
-const struct im_kick im_quit_kick = { "", 2000 };
-
 int im_kick_note(struct im_slot *is, struct wk_txn *txn, const struct im_command *cmd,
                  wkim_slice uid, uint8_t flag)
 {
@@ -24,7 +21,7 @@ int im_kick_note(struct im_slot *is, struct wk_txn *txn, const struct im_command
 }
 
 int im_kick_since(struct im_slot *is, wkim_slice uid, uint8_t flag, uint64_t index,
-                  const struct im_kick **out)
+                  enum im_loss *out)
 {
     struct wk_buf key = WK_BUF_INIT, row = WK_BUF_INIT;
 
@@ -34,9 +31,9 @@ int im_kick_since(struct im_slot *is, wkim_slice uid, uint8_t flag, uint64_t ind
                            : wk_row_get(wk_slot_store(is->slot), wk_slot_id(is->slot),
                                         IM_TABLE_KICK, wk_buf_slice(&key), &row);
     struct wk_cursor c = wk_cursor(wk_buf_slice(&row));
-    *out = NULL;
+    *out = IM_LOSS_NONE;
     if (rc == WKIM_OK && wk_cursor_varint(&c) > index)
-        *out = wk_cursor_u8(&c) ? &im_quit_kick : &im_token_kick;
+        *out = wk_cursor_u8(&c) ? IM_LOSS_SIGN_OUT : IM_LOSS_NEW_TOKEN;
     wk_buf_fini(&key);
     wk_buf_fini(&row);
     return rc == WKIM_ENOTFOUND ? WKIM_OK : rc;

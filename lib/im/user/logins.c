@@ -73,3 +73,14 @@ uint64_t im_user_count_flag(const struct im_user *u, uint8_t flag, bool with_sta
     }
     return n;
 }
+
+void im_login_set(struct im_login *l, bool coming, bool kicked, bool send_ban)
+{
+    if (l->holder && !l->coming)
+        l->holder->digest -= im_conn_mix(l->conn, l->kicked, l->send_ban);
+    l->coming = coming;
+    l->kicked = kicked;
+    l->send_ban = send_ban;
+    if (l->holder && !l->coming)
+        l->holder->digest += im_conn_mix(l->conn, l->kicked, l->send_ban);
+}

@@ -78,24 +78,12 @@ static void presence_tell_online(struct im *im, const struct im_user *u, const s
 
 /* ---- logins that end ------------------------------------------------------------------------- */
 
-/* Every change of what is compared with the node of the login goes through here. */
-static void presence_set(struct im_login *l, bool coming, bool kicked, bool send_ban)
-{
-    if (l->holder && !l->coming)
-        l->holder->digest -= im_conn_mix(l->conn, l->kicked, l->send_ban);
-    l->coming = coming;
-    l->kicked = kicked;
-    l->send_ban = send_ban;
-    if (l->holder && !l->coming)
-        l->holder->digest += im_conn_mix(l->conn, l->kicked, l->send_ban);
-}
-
 static void presence_take_out(struct im_slot *is, struct im_login *l)
 {
     const bool coming = l->coming;
 
     WK_ASSERT(l->user->n_logins > 0);
-    presence_set(l, true, l->kicked, l->send_ban); /* it counts no more */
+    im_login_set(l, true, l->kicked, l->send_ban); /* it counts no more */
     l->coming = coming;
     im_login_unlink(is, l);
     wk_count(&is->count->devices, (uint64_t)-1);
@@ -153,7 +141,7 @@ enum wk_call_result im_gone_handle(struct im_slot *is, struct wk_call *c)
 static void presence_kick(struct im_slot *is, struct im_login *l, const char *text,
                           uint32_t delay_ms, bool silent, struct wk_call *waiting)
 {
-    presence_set(l, l->coming, true, l->send_ban);
+    im_login_set(l, l->coming, true, l->send_ban);
     im_login_kick(is, l, text, delay_ms, silent, waiting);
 }
 
@@ -178,20 +166,6 @@ static void presence_kick_older(struct im_slot *is, const struct im_login *fresh
     }
 }
 
-void im_user_kick(struct im_slot *is, wkim_slice uid, uint8_t flag, const struct im_kick *kick)
-{
-    struct im_user *u = im_user_find(is, uid);
-    struct wk_list *it, *tmp;
-
-    if (!u)
-        return;
-    WK_LIST_EACH(it, tmp, &u->logins) {
-        struct im_login *l = presence_login_at(it);
-        if (!l->kicked && l->flag == flag)
-            presence_kick(is, l, kick->text, kick->delay_ms, false, NULL);
-    }
-}
-
 bool im_user_gate(struct im_slot *is, const struct im_command *cmd, struct wk_channel_key key,
                   uint32_t flags)
 {
@@ -203,11 +177,11 @@ bool im_user_gate(struct im_slot *is, const struct im_command *cmd, struct wk_ch
     cmd->call->number[1]++; /* so that answers that come at once do not end it */
     WK_LIST_EACH(it, tmp, &u->logins) {
         struct im_login *l = presence_login_at(it);
-        presence_set(l, l->coming, l->kicked, flags & WKIM_CHANNEL_FLAG_SEND_BAN);
+        im_login_set(l, l->coming, l->kicked, flags & WKIM_CHANNEL_FLAG_SEND_BAN);
         im_login_ban(is, l, cmd->call);
-        if (flags & WKIM_CHANNEL_FLAG_BAN)
-            im_login_refuse(is, l, cmd->call);
     }
+    if (flags & WKIM_CHANNEL_FLAG_BAN)
+        im_lock_out(is, key.id, IM_ALL_DEVICES, IM_LOSS_BAN, cmd->call);
     return --cmd->call->number[1] == 0;
 }
 
@@ -220,7 +194,7 @@ struct comer {
     uint64_t index; /* applied when it was let in */
     uint64_t expires_ms; /* of its token; 0: never */
     uint8_t flag, level;
-    bool kicked, send_ban;
+    bool kicked, send_ban, any_flag;
 };
 
 static int presence_decode_comer(struct comer *who, wkim_slice in)
@@ -279,6 +253,7 @@ static enum im_refusal presence_admit(struct im_slot *is, struct comer *who)
     if (why != IM_PERMITTED)
         return why;
     who->level = grant.level;
+    who->any_flag = grant.any_flag;
     who->expires_ms = grant.expires_ms;
     if (im_channel_row(is, WKIM_CHANNEL_PERSON, who->uid, &person) != WKIM_OK)
         return IM_REFUSED_CHANNEL_UNREADABLE;
@@ -305,7 +280,8 @@ static struct im_login *presence_enter(struct im_slot *is, const struct comer *w
     l->number = who->number;
     l->flag = who->flag;
     l->level = who->level;
-    l->kicked = who->kicked;
+    l->kicked = l->locked_out = who->kicked; /* why it was kicked is not known any more */
+    l->any_flag = who->any_flag;
     l->send_ban = who->send_ban;
     l->coming = true;
     l->device_len = (uint16_t)who->device_id.n;
@@ -316,6 +292,7 @@ static struct im_login *presence_enter(struct im_slot *is, const struct comer *w
         return NULL;
     }
     wk_count(&is->count->devices, 1);
+    u->has_master = im_master_exists(is, who->uid);
     return l;
 }
 
@@ -325,7 +302,7 @@ static void presence_end_login(struct im_slot *is, struct im_login *l, bool coun
     if (counts) {
         l->since_ms = wk_slot_shard(is->slot)->wall_ms;
         l->admitted_ms = wk_slot_shard(is->slot)->now_ms;
-        presence_set(l, false, l->kicked, l->send_ban);
+        im_login_set(l, false, l->kicked, l->send_ban);
         presence_kick_older(is, l);
         presence_tell_online(is->im, l->user, l, true);
         return;
@@ -372,7 +349,8 @@ enum wk_call_result im_login_admit(struct im_slot *is, struct wk_call *c)
         return WK_CALL_DONE;
     struct wk_slot_look slot;
     wk_cluster_look(wk_slot_cluster(is->slot), wk_slot_id(is->slot), &slot);
-    c->number[0] = (uint64_t)(who.level | who.send_ban << 8) | slot.applied << 16;
+    c->number[0] =
+        (uint64_t)(who.level | who.send_ban << 8 | who.any_flag << 9) | slot.applied << 16;
     c->number[1] = who.number;
     if (im_pending_wanted(is->im, IM_PENDING_ONLINESTATUS))
         return im_status_login(is, l, c, presence_end_login);
@@ -395,6 +373,7 @@ static bool presence_next_row(struct wk_cursor *c, struct comer *who)
     const uint8_t bits = wk_cursor_u8(c);
     who->kicked = bits & 1;
     who->send_ban = bits & 2;
+    who->any_flag = bits & 4;
     who->device_id = wk_cursor_str(c);
     return !c->bad && wkim_uid_check(who->uid) == WKIM_ID_FINE &&
            who->device_id.n <= WK_ID_BYTES_MAX;
@@ -481,7 +460,7 @@ static int presence_hear(struct im_slot *is, struct im_holder *h, const struct c
 {
     const struct im_user *u = im_user_find(is, who->uid);
     struct im_login *l = im_login_find(is, u, who->conn);
-    const struct im_kick *kick = NULL;
+    enum im_loss loss = IM_LOSS_NONE;
     struct wk_row_channel person; /* the node may have missed the last change of its flags */
 
     if (l) {
@@ -489,8 +468,11 @@ static int presence_hear(struct im_slot *is, struct im_holder *h, const struct c
         return WKIM_OK;
     }
     int rc = im_channel_row(is, WKIM_CHANNEL_PERSON, who->uid, &person);
-    if (rc == WKIM_OK && !who->kicked)
-        rc = im_kick_since(is, who->uid, who->flag, who->index, &kick);
+    if (rc == WKIM_OK && !who->kicked) {
+        const struct im_earlier_login earlier = { who->uid, who->index, who->flag, who->any_flag,
+                                                  person.ban };
+        rc = im_lockout_since(is, &earlier, &loss);
+    }
     if (rc != WKIM_OK)
         return rc;
     l = presence_enter(is, who);
@@ -506,10 +488,10 @@ static int presence_hear(struct im_slot *is, struct im_holder *h, const struct c
      * again until it has closed it. */
     const bool missed = h->whole;
     l->missed = missed;
-    presence_set(l, false, who->kicked || missed, person.send_ban);
+    im_login_set(l, false, who->kicked || missed, person.send_ban);
     presence_tell_again(is, l, who);
-    if (!missed && kick)
-        presence_kick(is, l, kick->text, kick->delay_ms, false, NULL);
+    if (loss)
+        im_lock_out_login(is, l, loss, NULL);
     if (!missed && l->user->n_logins > 1) /* one that missed something is gone, perhaps */
         l->user->kicks_unsettled = true;
     return WKIM_OK;
@@ -573,8 +555,10 @@ void im_logins_prefetch(struct im_slot *is, wkim_slice rows)
     while (presence_next_row(&c, &who)) {
         const struct im_user *u = im_user_find(is, who.uid);
 
-        if (!im_login_find(is, u, who.conn))
-            (void)im_channel_row(is, WKIM_CHANNEL_PERSON, who.uid, &person);
+        if (im_login_find(is, u, who.conn))
+            continue;
+        (void)im_channel_row(is, WKIM_CHANNEL_PERSON, who.uid, &person);
+        (void)im_master_exists(is, who.uid);
     }
 }
 
@@ -641,7 +625,7 @@ enum wk_call_result im_conn_kick_handle(struct im_slot *is, struct wk_call *c)
     if (cur.bad)
         return WK_CALL_DONE;
     const bool ban = wk_cursor_left(&cur) && wk_cursor_u8(&cur);
-    const char *text = ban ? "the user is banned" : "server kick";
+    const char *text = ban ? IM_BAN_TEXT : "server kick";
     c->number[1] = 1; /* so that answers that come at once do not end it */
     for (const struct wk_list *n = u ? u->logins.next : NULL; n && n != &u->logins; n = n->next) {
         struct im_login *l = presence_login_at(n);

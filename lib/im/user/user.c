@@ -164,8 +164,11 @@ bool im_token_set_applied(struct im_slot *is, const struct im_command *cmd)
 {
     struct token t;
 
-    if (user_decode_token(&t, cmd->op, cmd->in) == WKIM_OK && t.level == WKIM_DEVICE_MASTER)
-        im_user_kick(is, t.uid, t.flag, &im_token_kick);
+    if (user_decode_token(&t, cmd->op, cmd->in) == WKIM_OK) {
+        im_master_note(is, t.uid);
+        if (t.level == WKIM_DEVICE_MASTER)
+            im_lock_out(is, t.uid, t.flag, IM_LOSS_NEW_TOKEN, NULL);
+    }
     return im_outbox_start(is, cmd);
 }
 
@@ -236,6 +239,18 @@ int im_device_revoke_apply(struct im_slot *is, struct wk_txn *txn, const struct 
     return rc == WKIM_OK ? im_device_quit_apply(is, txn, cmd) : rc;
 }
 
+/* Who was never given a token has no device that could quit. */
+static bool user_has_device(struct im_slot *is, wkim_slice uid, uint8_t flag)
+{
+    struct wk_row_device row;
+    struct wk_buf text = WK_BUF_INIT;
+    const int rc = user_device_get(is, uid, flag, &row, &text);
+
+    wk_buf_fini(&text);
+    return rc != WKIM_ENOTFOUND;
+}
+
+/* The call is answered when the nodes of the user's connections have heard of it. */
 bool im_device_quit_applied(struct im_slot *is, const struct im_command *cmd)
 {
     wkim_slice uid;
@@ -245,27 +260,26 @@ bool im_device_quit_applied(struct im_slot *is, const struct im_command *cmd)
     if (user_decode_quit(cmd->in, &uid, &flag, &now) != WKIM_OK)
         return true;
     (void)im_outbox_start(is, cmd);
-    if (flag == -1)
-        return im_quit_all(is, cmd->call, uid, now);
-    struct wk_row_device row;
-    struct wk_buf text = WK_BUF_INIT;
-    /* Who was never given a token has no device that could quit. */
-    if (cmd->op == IM_DEVICE_REVOKE ||
-        user_device_get(is, uid, (uint8_t)flag, &row, &text) != WKIM_ENOTFOUND)
-        im_user_kick(is, uid, (uint8_t)flag, &im_quit_kick);
-    wk_buf_fini(&text);
-    return true;
+    im_master_note(is, uid);
+    const bool revokes_jwts = cmd->op == IM_DEVICE_REVOKE;
+    cmd->call->number[1]++; /* so that answers that come at once do not end it */
+    if (flag == IM_ALL_DEVICES || revokes_jwts || user_has_device(is, uid, (uint8_t)flag))
+        im_lock_out(is, uid, flag, IM_LOSS_SIGN_OUT, cmd->call);
+    if (flag == IM_ALL_DEVICES)
+        im_quit_all(is, cmd->call, uid, now);
+    else if (revokes_jwts)
+        im_lock_out(is, uid, IM_ALL_DEVICES, IM_LOSS_REVOKED, cmd->call);
+    return --cmd->call->number[1] == 0;
 }
 
 enum wk_call_result im_erased_kick_handle(struct im_slot *is, struct wk_call *c)
 {
-    const struct im_kick kick = { "the user is erased", im_quit_kick.delay_ms };
     struct wk_cursor in = wk_cursor(wk_blob_slice(c->in));
     const wkim_slice uid = wk_cursor_str(&in);
 
     c->code = in.bad ? WKIM_EPROTO : WKIM_OK;
-    for (int flag = 0; !in.bad && flag <= UINT8_MAX; flag++)
-        im_user_kick(is, uid, (uint8_t)flag, &kick);
+    if (!in.bad)
+        im_lock_out(is, uid, IM_ALL_DEVICES, IM_LOSS_ERASURE, NULL);
     return WK_CALL_DONE;
 }
 
@@ -279,9 +293,7 @@ enum wk_call_result im_user_kick_handle(struct im_slot *is, struct wk_call *c)
     c->code = user_decode_quit(wk_blob_slice(c->in), &uid, &flag, &now);
     if (c->code != WKIM_OK)
         return WK_CALL_DONE;
-    /* A client that needs no token may name any flag. */
-    for (int f = user_first_flag(flag); f <= (flag == -1 ? UINT8_MAX : flag); f++)
-        im_user_kick(is, uid, (uint8_t)f, &im_quit_kick);
+    im_lock_out(is, uid, flag, IM_LOSS_SIGN_OUT, NULL);
     c->op = IM_DEVICE_QUIT;
     return WK_CALL_PROPOSE;
 }

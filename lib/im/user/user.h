@@ -12,6 +12,34 @@ static inline struct im_user *im_user_find(struct im_slot *is, wkim_slice uid)
     return e ? WK_CONTAINER(e, struct im_user, entry) : NULL;
 }
 
+#define IM_ALL_DEVICES (-1) /* in place of a device flag */
+#define IM_BAN_TEXT "the user is banned"
+
+/* lockout.c */
+enum im_loss {
+    IM_LOSS_NONE,
+    IM_LOSS_BAN,
+    IM_LOSS_SIGN_OUT,
+    IM_LOSS_NEW_TOKEN, /* of a master device */
+    IM_LOSS_ERASURE,
+    IM_LOSS_REVOKED /* another device has signed out, and this one's JWT fits every device */
+};
+/* Ends the user's connections with that flag.  `waiting` is as for im_login_kick. */
+void im_lock_out(struct im_slot *is, wkim_slice uid, int flag, enum im_loss loss,
+                 struct wk_call *waiting);
+void im_lock_out_login(struct im_slot *is, struct im_login *l, enum im_loss loss,
+                       struct wk_call *waiting);
+/* A connection that an earlier leader let in when the log was applied up to `index`. */
+struct im_earlier_login {
+    wkim_slice uid;
+    uint64_t index;
+    uint8_t flag;
+    bool any_flag, is_banned;
+};
+int im_lockout_since(struct im_slot *is, const struct im_earlier_login *who, enum im_loss *out);
+/* master.c */
+bool im_master_exists(struct im_slot *is, wkim_slice uid); /* false also where it does not matter */
+void im_master_note(struct im_slot *is, wkim_slice uid);   /* in the user, if they are connected */
 /* logins.c */
 int im_login_link(struct im_slot *is, struct im_login *l); /* to l->user; WKIM_ENOMEM */
 void im_login_unlink(struct im_slot *is, struct im_login *l);
@@ -20,6 +48,8 @@ struct im_login *im_login_find(const struct im_slot *is, const struct im_user *u
 /* Of the user's logins with the flag: all, or those that have a status. */
 uint64_t im_user_count_flag(const struct im_user *u, uint8_t flag, bool with_status);
 void im_login_set_status(struct im_login *l, struct im_status *status); /* may be NULL */
+/* Every change of what is compared with the node of the login goes through here. */
+void im_login_set(struct im_login *l, bool coming, bool kicked, bool send_ban);
 /* presence.c */
 enum wk_call_result im_login_admit(struct im_slot *is, struct wk_call *c);
 uint16_t im_login_node(const struct wk_call *c); /* which asks; WK_NODES_MAX: nobody can tell */
@@ -32,14 +62,7 @@ bool im_token_passes(struct im_slot *is, wkim_slice request, struct wk_row_chann
 /* Whether the node (0: any) may have clients that the leader does not know. */
 bool im_logins_may_be_unlisted(const struct im_slot *is, uint64_t node);
 enum wk_call_result im_conn_kick_handle(struct im_slot *is, struct wk_call *c);
-/* Connections of one device flag get DISCONNECT with text and close after delay_ms. */
-struct im_kick {
-    const char *text;
-    uint32_t delay_ms;
-};
-void im_user_kick(struct im_slot *is, wkim_slice uid, uint8_t flag, const struct im_kick *kick);
-/* Flags of a channel were set: a person's say whether that user may send,
- * and whether its logins under way may end well.
+/* Flags of a channel were set: a person's say whether that user may send, and may stay.
  * False: the call is answered when the nodes of that user's clients have heard of it. */
 bool im_user_gate(struct im_slot *is, const struct im_command *cmd, struct wk_channel_key key,
                   uint32_t flags);
@@ -70,16 +93,23 @@ enum im_refusal im_authenticate(struct im_slot *is, const struct im_credentials 
 int im_revocation_get(struct im_slot *is, wkim_slice uid, int flag, uint64_t *ms);
 int im_revocation_put(struct im_slot *is, struct wk_txn *txn, wkim_slice uid, int flag,
                       uint64_t ms);
-/* quit_all.c: completes DEVICE_QUIT with flag -1 on the leader.  False: c is answered later. */
-bool im_quit_all(struct im_slot *is, struct wk_call *c, wkim_slice uid, uint64_t now_ms);
+/* The latest revocation that applies to a JWT of a login with this flag. */
+int im_revocation_find(struct im_slot *is, wkim_slice uid, uint8_t flag, bool any_flag,
+                       uint64_t *ms);
+void im_revocation_prefetch(struct im_slot *is, wkim_slice uid, uint8_t flag); /* for that */
+int im_revoked_flags_load(struct im_slot *is);
+void im_revoked_flags_prefetch(struct im_slot *is);
+bool im_revoked_flags_has(const struct im_revoked_flags *flags, int flag);
+/* quit_all.c: completes DEVICE_QUIT with flag -1 on the leader.  Its commands count in number[1] of
+ * c, as for im_login_kick. */
+void im_quit_all(struct im_slot *is, struct wk_call *c, wkim_slice uid, uint64_t now_ms);
 /* kick.c */
-extern const struct im_kick im_token_kick, im_quit_kick;
 /* In apply() of TOKEN_SET and DEVICE_QUIT: logins of the device up to now are to end. */
 int im_kick_note(struct im_slot *is, struct wk_txn *txn, const struct im_command *cmd,
                  wkim_slice uid, uint8_t flag);
-/* What a login is owed that was let in when the log was applied up to `index`; NULL: nothing. */
+/* What has ended the logins of the device since the log was applied up to `index`. */
 int im_kick_since(struct im_slot *is, wkim_slice uid, uint8_t flag, uint64_t index,
-                  const struct im_kick **out);
+                  enum im_loss *out);
 /* system.c */
 int im_system_change_apply(struct im_slot *is, struct wk_txn *txn, const struct im_command *cmd);
 bool im_system_change_applied(struct im_slot *is, const struct im_command *cmd);

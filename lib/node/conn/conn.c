@@ -58,6 +58,12 @@ static uint64_t conn_end_of_patience(const struct wk_conn *c)
     }
 }
 
+void wk_conn_watch_token(struct wk_conn *c)
+{
+    if (!c->closed && c->im.token_left_s && c->node->set.close_on_expiry)
+        wk_conn_arm(c, conn_end_of_patience(c));
+}
+
 static void conn_on_timer(struct wk_timer *t)
 {
     struct wk_conn *c = WK_CONTAINER(t, struct wk_conn, timer);

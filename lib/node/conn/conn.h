@@ -119,6 +119,7 @@ void wk_conn_count_login(struct wk_conn *c);
 void wk_conn_count_recv(struct wk_conn *c, const struct wk_record *r);
 /* Wake it at at_ms for its limits; closes it where that cannot be had. @shard */
 void wk_conn_arm(struct wk_conn *c, uint64_t at_ms);
+void wk_conn_watch_token(struct wk_conn *c); /* after the login: it closes when its token expires */
 /* Call after any change of the session. @shard */
 void wk_conn_after_input(struct wk_conn *c);
 struct wk_node_shard *wk_conn_per(const struct wk_conn *c); /* the shard it lives on now */

@@ -186,6 +186,7 @@ void wk_conn_on_login(struct im_conn *ic, int code, int32_t reason, uint16_t cau
             wk_session_pause(c->session, c->paused);
             (void)wk_session_resume(c->session, c->last_in_ms, c->shard->wall_ms);
         }
+        wk_conn_watch_token(c);
     }
     wk_conn_after_input(c);
 }

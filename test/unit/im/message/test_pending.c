@@ -191,6 +191,7 @@ static void who_has_an_online_master_device_is_not_away(void **state)
     (void)state;
     add_members("g", "a b c d");
     enter(0, "b", 0, WKIM_DEVICE_MASTER);
+    assert_int_equal(cl_token(&c, "c", 0, WKIM_DEVICE_MASTER, "t"), WKIM_OK);
     enter(1, "c", 1, WKIM_DEVICE_SLAVE);
     assert_int_equal(cl_text(&c, "a", GROUP, "g", "hi", NULL), OK);
     cl_settle(&c);

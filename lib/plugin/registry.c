@@ -50,7 +50,6 @@ static void registry_update(struct wk_plugins *h)
     }
     h->stats[WK_PLUGINS_RUNNING] = count;
     h->tap.on = (h->hooks & (PLUGIN_PERSIST_AFTER | PLUGIN_RECEIVE)) != 0;
-    plugin_filters_update(h);
 }
 
 void plugin_unregister(struct plugin_conn *c)

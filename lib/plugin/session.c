@@ -116,6 +116,7 @@ void plugin_conn_close(struct plugin_conn *c, const char *cause)
         plugin_warn(h, "plugin_disconnected", c->no, wk_str(cause));
     c->closing = true;
     plugin_unregister(c);
+    plugin_filters_update(h);
     wk_list_remove(&c->link);
     plugin_conn_fail_pending(c, cause);
     PLUGIN_EACH (it, &h->requests) {

@@ -86,6 +86,7 @@ void plugin_call_start(struct plugin_request *r)
         plugin_request_fail(r, cause);
     } else {
         plugin_register(r->conn, info);
+        plugin_filters_update(h);
         answer.node_id = h->node_id;
         answer.success = true;
         answer.sandbox_dir = plugin_bytes(wk_str(sandbox));

@@ -233,13 +233,12 @@ static void verdict_floor(wkim_node *own, const struct wk_status *s, json_t *lis
             wk_node_refuses(own, n->id, &why) && strstr(why.text, WK_LEVEL_FLOOR_MANUAL);
 
         awaits = true;
-        wk_problem_add(list,
-                       runs_old_release ? WK_PROBLEM_FLOOR_AWAITS_RELEASE
-                                        : WK_PROBLEM_FLOOR_AWAITS_NODE,
-                       n->id, 0,
-                       "this node serves nothing until the cluster has risen from feature level %u "
-                       "to %u, which waits for node %u",
-                       s->members.level, WK_LEVEL_FLOOR, n->id);
+        wk_problem_add(
+            list, runs_old_release ? WK_PROBLEM_FLOOR_AWAITS_RELEASE : WK_PROBLEM_FLOOR_AWAITS_NODE,
+            n->id, 0,
+            "this node serves nothing until the cluster has risen from feature level %u "
+            "to %u, which waits for node %u",
+            s->members.level, WK_LEVEL_FLOOR, n->id);
     }
     if (!awaits)
         wk_problem_add(list, WK_PROBLEM_FLOOR_RAISING, 0, 0,

@@ -165,6 +165,27 @@ class Mixed(Clusters):
                 self.assertEqual(status(start(reader, restored))["level"], self.old.level)
                 self.assertEqual([history(restored, channel) for channel in CHANNELS], expected)
 
+    def test_an_old_node_follows_the_purge_of_a_reused_id(self):
+        def ok(node, path, **body):
+            code, answer = node.post(path, {"channel_id": "class", "channel_type": 2, **body})
+            self.assertEqual(code, 200, answer)
+            return answer
+
+        cluster = self.cluster(NEW, self.old.server, NEW, options=srv.merged(self.old.options, {"cluster": {"slotCount": 3}}))
+        first, second, _ = cluster.nodes
+        self.settle(cluster, self.old.level)
+        ok(first, "/channel", subscribers=["ann"])
+        ok(first, "/message/send", from_uid="ann", payload="b2xk", wait=1)
+        ok(first, "/channel/delete")
+        second.stop()       # A leader of the old release would bring the group back.
+        srv.eventually(lambda: ok(first, "/channel", subscribers=["ben"]), 60)
+        for node in second, *cluster.nodes[::2]:
+            start(self.old.server, node)
+            self.settle(cluster, self.old.level)
+        self.assertEqual(ok(second, "/channel/messagesync", login_uid="ben", enforce=True)["messages"], [])
+        self.assertEqual(second.call("GET", "/channel/subscribers?channel_id=class&channel_type=2")[1]["subscribers"], ["ben"])
+        self.assertEqual(checksums.problems(cluster.nodes), [])
+
     def test_a_new_cluster_is_at_the_new_level_and_refuses_an_old_node(self):
         cluster = self.cluster(NEW, NEW, NEW)
         self.settle(cluster, LEVEL)

@@ -285,7 +285,8 @@ static void verdict_level(const wkim_node *n, json_t *list)
     if (level >= WK_LEVEL_FLOOR && level < WK_LEVEL_NEWEST)
         wk_problem_add(list, WK_PROBLEM_UPGRADE_NEEDED, 0, level,
                        "the feature level is %u, and these fixes wait for level %u: "
-                       "those of access and removal that store new data",
+                       "a channel's limits apply without retention.on, and a user who is bound "
+                       "to a channel gets its commands",
                        level, WK_LEVEL_NEWEST);
 }
 

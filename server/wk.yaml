@@ -123,7 +123,8 @@ files:                            # attachments, in a folder or a bucket (docs/f
   #maxSize: 100MiB
   #bytesPerDay: 1GiB              # signed upload bytes per user; 0: no limit
   #minCharge: 0                   # a smaller upload counts as this much of bytesPerDay
-  #deleteAfter: 0                 # the bytes stay so long after the last message; 0: for good
+  #deleteAfter: 7d                # the bytes stay so long after the last message; 0: for good.
+                                  # In a bucket they stay for good unless this is set
   #linkExpire: 15m
   #s3:
   #  publicUrl: https://s3.example.com
@@ -377,8 +378,8 @@ storage:
   #verifyInterval: 168h           # check the tables and compare the replicas; 0: on request or after damage
   #verifyRate: 32MiB              # read per second by that check
 retention:                        # removal of old messages; numbers are never given out again
-  #on: false                      # true: enforce these limits, those of channels and of messages
-                                  # (expired messages are hidden either way; those of visitors stay)
+  #on: true                       # the three limits below need this line; false: a channel's limits
+                                  # do not apply either, and expired messages are only hidden
   #maxAge: 0                      # older messages are removed, such as after 365d; 0: no limit
   #maxMessages: 0                 # number of newest messages that a channel keeps; 0: no limit
   #maxBytes: 0                    # per channel, before compression; 0: no limit
@@ -386,7 +387,7 @@ retention:                        # removal of old messages; numbers are never g
   #keepAbuseRecords: true         # blocks, bans, mutes and open reports outlive an erasure
   #scanInterval: 1m               # pause between two passes over the channels
   #clockStepDelay: 24h            # deletion by age waits up to so long after the clock jumps forward
-  #purgeAfter: 0                  # deleted data leaves the table files after this long, such as 30d
+  #purgeAfter: 30d                # removed text has left the disk after this long
   #batchSize: 128                 # channels checked in one step
   #maxTrimMessages: 1000          # messages removed in one step
 feed:                             # the change feed, see docs/features/feed.md

@@ -23,7 +23,7 @@ type Retention struct {
 type RetentionStatus struct {
 	Own               Retention // as given to SetRetention
 	Effective         Retention
-	Enforced          bool // retention.on is set
+	Enforced          bool // the limits apply
 	FirstSeq, LastSeq uint64
 	Removing          uint64 // deleted messages that still take disk space
 }

@@ -201,7 +201,7 @@ typedef struct wkim_history {
     int64_t used_age_s, used_messages, used_bytes; /* what holds: WKIM_UNLIMITED or the limit */
     uint64_t first_seq, newest_seq;                /* of the messages there are; 0: none */
     uint64_t removing;                             /* deleted ones whose rows are still there */
-    int32_t enforced;                              /* 1: retention.on */
+    int32_t enforced;                              /* 1: the limits apply */
     int32_t reserved;
 } wkim_history;
 WKIM_API const wkim_history *wkim_reply_history(const wkim_reply *r);

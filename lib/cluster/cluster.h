@@ -259,7 +259,7 @@ struct wk_cluster_options {
      * or less than a twentieth of a small disk.  0: never. */
     uint64_t reserve_bytes;
     uint64_t unflushed_bytes_max; /* the most that a flush of the store writes; 0: unknown */
-    bool log_expires;             /* no entry stays in the log's files for more than a day */
+    uint64_t log_age_ms;          /* the log's files are emptied at this age; 0: never */
     bool disk_files;              /* keep BALLAST and DISK in data_dir */
     const char *data_dir;         /* borrowed */
     /* Any thread: WKIM_OK and the free and all bytes; NULL: ask the system */

@@ -13,7 +13,6 @@
 #define REMIND_MS 600000 /* between two lines about the same fault */
 #define BUSY_US 10000    /* a sync of the log takes longer on average */
 #define HOUR_MS UINT64_C(3600000)
-#define LOG_AGE_MS (23 * HOUR_MS) /* leaves time for replicas that lag */
 #define DAYS_LEFT_MAX 3650
 
 /* The core forgets the indexes of compacted entries on its own shard. */
@@ -199,8 +198,8 @@ static bool maintain_log_must_go(struct wk_cluster *c, const struct wk_wal_stats
     /* What a lagging replica still needs is no reason to begin a segment at every look. */
     const bool grew = !u->emptied || st->bytes_written - u->emptied_at > disk->log_budget;
     return (grew && st->live_bytes > disk->log_budget) ||
-           (c->opt.log_expires &&
-            (wall_ms >= last_ms + LOG_AGE_MS || wall_ms + HOUR_MS / 2 < last_ms));
+           (c->opt.log_age_ms &&
+            (wall_ms >= last_ms + c->opt.log_age_ms || wall_ms + HOUR_MS / 2 < last_ms));
 }
 
 static void maintain_ballast(struct wk_cluster *c, const struct wk_space_usage *disk)

@@ -17,7 +17,7 @@
 static const struct change {
     const char *key;
     const char *old;    /* the built-in value of 0.9.0 */
-    const char *since;  /* the first value of `defaults` that gave today's */
+    const char *since;  /* the first value of `defaults` that gave today's; NULL: none */
     const char *effect; /* of today's value */
 } changes[] = {
     { "tokenAuthOn", "false", "0.6", "a login needs its token, once all nodes ask for one" },
@@ -43,6 +43,9 @@ static const struct change {
     { "retention.forgetAfter", "0", "0.6",
       "dead letters and the traces of removed data are deleted after that time, counted from this "
       "release's first start" },
+    { "retention.on", "false", NULL,
+      "expired messages are deleted, and a channel's limits apply once they are set again" },
+    { "files.deleteAfter", "0", NULL, "a file in files.dir is deleted after its last message" },
     { NULL, NULL, NULL, NULL }
 };
 
@@ -72,8 +75,9 @@ static bool changes_has_old_value(const wkim_config *c, const struct change *row
 
 static bool changes_row_is_new(const wkim_config *c, const struct change *row)
 {
-    return !wkim_config_is_set(c, row->key) && !changes_had_defaults(c, row->since) &&
-           !changes_has_old_value(c, row);
+    const bool had_it = row->since && changes_had_defaults(c, row->since);
+
+    return !wkim_config_is_set(c, row->key) && !had_it && !changes_has_old_value(c, row);
 }
 
 bool wk_changes_default_is_new(const wkim_config *c, const char *key)
@@ -83,6 +87,11 @@ bool wk_changes_default_is_new(const wkim_config *c, const char *key)
     while (row->key && strcmp(row->key, key) != 0)
         row++;
     return row->key && changes_row_is_new(c, row);
+}
+
+static bool changes_concerns(const wkim_config *c, const struct change *row)
+{
+    return strcmp(row->key, "files.deleteAfter") != 0 || *wkim_config_get(c, "files.dir");
 }
 
 static const char *changes_shown(const char *value)
@@ -102,7 +111,7 @@ void wk_changes_report(const wkim_config *c, wkim_config_report_fn report, void 
                     "upgrade: a node without data does not start until the cluster has a "
                     "cluster.joinToken, or it has cluster.joinTokenOptional: true");
     for (const struct change *row = changes; row->key; row++)
-        if (changes_row_is_new(c, row))
+        if (changes_row_is_new(c, row) && changes_concerns(c, row))
             changes_say(report, user, "upgrade: %s is not set, and is now %s instead of %s: %s",
                         row->key, changes_shown(wkim_config_get(c, row->key)),
                         changes_shown(row->old), row->effect);
@@ -135,7 +144,7 @@ void wk_changes_report_old_values(const wkim_config *c, wkim_config_report_fn re
         const bool is_spelt_out =
             e->source == WKIM_SOURCE_FILE && e->text && strcmp(e->text, row->old) == 0;
 
-        if (is_spelt_out && !changes_dialect_agrees(c, row))
+        if (is_spelt_out && changes_concerns(c, row) && !changes_dialect_agrees(c, row))
             changes_say(report, user,
                         "upgrade: %s: %s is the former default, which the wk.yaml of 0.9.0 spelt "
                         "out. Unless you chose it, remove that line to get %s: %s [%.100s]",

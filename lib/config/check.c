@@ -688,6 +688,28 @@ static void check_file_dir(struct report *r)
                                      "them, or the %s of a node that does", url);
 }
 
+/* Whoever means months and writes `90m` would lose the messages within hours.  And a limit without
+ * retention.on may be a line of 0.9.0 that never had an effect, so it must not begin to delete. */
+static void check_retention(struct report *r)
+{
+    static const char *const limits[] = { "retention.maxAge", "retention.maxMessages",
+                                          "retention.maxBytes" };
+    const char *age = wkim_config_get(r->c, limits[0]);
+    const char *number = age + (*age == '+');
+    const int digits = (int)strspn(number, "0123456789.");
+
+    if (check_on(r, limits[0]) && strcmp(number + digits, "m") == 0)
+        check_say(r, 1, limits[0],
+                  "%.40s would mean minutes, not months: write days, as in 90d, or 0h%.40s if you "
+                  "mean minutes",
+                  age, number);
+    for (size_t i = 0; i < sizeof(limits) / sizeof(limits[0]); i++)
+        if (check_on(r, limits[i]) && !wkim_config_is_set(r->c, "retention.on"))
+            check_say(r, 1, limits[i],
+                      "needs retention.on: true, which deletes the messages beyond it for good. "
+                      "To keep them, remove this limit");
+}
+
 int wkim_config_check(const wkim_config *c, void (*report)(void *user, int level, const char *text),
                       void *user)
 {
@@ -715,5 +737,6 @@ int wkim_config_check(const wkim_config *c, void (*report)(void *user, int level
     check_client_api(&r);
     check_files(&r);
     check_file_dir(&r);
+    check_retention(&r);
     return r.errors;
 }

@@ -8,6 +8,7 @@
 #include "cluster/watch.h"
 #include "fulltext/internal.h"
 #include "node/node.h"
+#include "node/removal.h"
 
 enum wk_fulltext_trouble wk_fulltext_trouble(const struct wk_fulltext *f)
 {
@@ -54,8 +55,7 @@ static int fulltext_configure(struct wk_fulltext *f, const wkim_config *cfg)
     for (size_t i = 0; i < f->n_fields; i++)
         f->fields_digest += (uint32_t)ft_digest(wk_str(f->fields[i]));
     f->reserve = (uint64_t)wkim_config_int(cfg, "storage.reserve");
-    const int64_t forget_s = wkim_config_int(cfg, "retention.forgetAfter") / 1000, week_s = 604800;
-    f->compaction_delay_s = forget_s && forget_s < week_s ? forget_s : week_s;
+    f->compaction_delay_s = (int64_t)wk_removal_of(cfg).index_s;
     return f->path ? WKIM_OK : wk_refuse(WKIM_ENOMEM, "out of memory");
 }
 

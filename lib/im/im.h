@@ -173,6 +173,8 @@ struct im_options {
      * channels looked at and messages erased at once, pause between two passes over a slot. */
     struct im_retention {
         bool on;
+        bool old_limits_sleep; /* a channel's limits need WK_KEEP_AWAKE, and `keep` has none */
+        uint64_t expired_from_ms; /* messages that expired before this Unix time stay for now */
         uint32_t batch, trim;
         uint64_t scan_ms;
         struct wk_keep keep;
@@ -264,6 +266,7 @@ struct im_counters {
     uint64_t trims;                   /* histories that were over a limit */
     uint64_t keep_failed;             /* steps in the background that are tried again */
     uint64_t erasing;                 /* slots with rows to be erased */
+    uint64_t sleeping_limits;         /* channels of led slots whose limits do not apply */
     uint64_t over_budget[WK_BUDGETS]; /* refused requests; of the node, added by im_count */
     struct wk_histogram recipients;   /* receivers of a message, online or not */
     struct wk_histogram conv_sync;    /* us */

@@ -296,7 +296,14 @@ struct im_slot {
             struct im_due_state state;
             uint64_t until_ms;               /* it handles what is due by then */
             uint64_t marks_from, queue_from; /* the index has no rows below */
+            uint64_t sleeping;               /* limits that are asleep (channel/limits.h) */
+            bool surveyed;                   /* that count is complete */
+            bool built;                      /* this leader has checked every channel */
         } pass;
+        bool has_awake;         /* some channel has limits that apply without retention.on: true */
+        bool recount;           /* `pass.sleeping` is out of date */
+        uint64_t sleeping;      /* its share of im_counters.sleeping_limits */
+        bool old_limits_sleep;  /* as in the settings by which the pass goes */
         struct wk_buf cursor;
         struct wk_keep limits;  /* by which the pass goes */
         uint64_t forget_ms;     /* and the sweep */

@@ -74,7 +74,8 @@ void wk_node_hook_refresh(struct wk_node_hook_machine *h, struct wk_webhook_requ
 
     /* The dead letter of a command to a list needs a new body, which names its channel. */
     while (!stale && late_next(r, &c, &m))
-        stale = m.version || (r->dead && r->list) || im_message_may_have_changed(h->node->im, &m);
+        stale = m.version || (r->dead && r->list) || im_message_may_have_changed(h->node->im, &m) ||
+                im_expired(h->shard->clock, &m, h->shard->wall_ms);
     r->n_withdrawn = 0;
     if (!stale) {
         then(r, true);

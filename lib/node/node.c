@@ -1,5 +1,6 @@
 /* Building, starting and freeing a node.  stop.c stops it. */
 #include "node/node.h"
+#include "node/removal.h"
 #include "node/replication.h"
 #include "cluster/verify.h"
 #include "node/merge.h"
@@ -201,17 +202,6 @@ static bool node_conversion_cancelled(void *user)
     return c->watch && !c->watch->goes_on(c->watch->user);
 }
 
-/* With steady retention, each such period rewrites all messages once. */
-static uint64_t node_purge_s(const wkim_config *cfg)
-{
-    const uint64_t set = node_number(cfg, "retention.purgeAfter") / 1000, month = 30 * 86400;
-    const uint64_t third = node_number(cfg, "retention.maxAge") / 1000 / 3;
-
-    if (set || !wkim_config_int(cfg, "retention.on"))
-        return set;
-    return third > month ? third : month;
-}
-
 static enum wk_store_compression node_compression(const wkim_config *cfg)
 {
     const char *word = wkim_config_get(cfg, "storage.compression");
@@ -242,6 +232,7 @@ static void node_meet_data(struct wkim_node *n)
         wk_log(&n->log, WK_LOG_WARN, "node", "default_data_dir",
                "dir=%s text=\"rootDir is not set, so the data is below HOME\"",
                wk_log_quote(quoted, sizeof(quoted), n->data_dir, strlen(n->data_dir)));
+    n->first_start_ms = first_ms;
     if (first_ms == now_ms)
         wk_changes_report(n->cfg, node_log_change, n);
     if (first_ms && wk_changes_default_is_new(n->cfg, "retention.forgetAfter"))
@@ -261,7 +252,8 @@ static int node_open_storage(struct wkim_node *n, const struct wk_start_watch *w
                                    .memtable_bytes = node_budget(n->cfg, "storage.memtableSize"),
                                    .background_threads = (int)threads.compactions,
                                    .reserve_bytes = node_number(n->cfg, "storage.reserve"),
-                                   .purge_s = node_purge_s(n->cfg),
+                                   .purge_s = wk_removal_of(n->cfg).tables_s,
+                                   .steady_deletions = wk_retention_is_asked_for(n->cfg),
                                    .conversion = &conversion,
                                    .writers = writers < n->n_shards ? writers : n->n_shards,
                                    .shards = n->n_shards,
@@ -339,6 +331,7 @@ static void node_delivered(void *user, const struct wk_shard *s, uint64_t stored
 static struct im_retention node_retention_of(const wkim_config *cfg)
 {
     return (struct im_retention){ .on = wkim_config_int(cfg, "retention.on"),
+                                  .old_limits_sleep = !wk_retention_is_asked_for(cfg),
                                   .batch = (uint32_t)node_number(cfg, "retention.batchSize"),
                                   .trim = (uint32_t)node_number(cfg, "retention.maxTrimMessages"),
                                   .scan_ms = node_number(cfg, "retention.scanInterval"),
@@ -476,7 +469,7 @@ static int node_make_cluster(struct wkim_node *n, wkim_error *err)
                                     .reserve_bytes = node_number(n->cfg, "storage.reserve"),
                                     .unflushed_bytes_max =
                                         4 * node_budget(n->cfg, "storage.memtableSize"),
-                                    .log_expires = wkim_config_int(n->cfg, "retention.on"),
+                                    .log_age_ms = wk_removal_of(n->cfg).log_ms,
                                     .disk_files = !n->world,
                                     .probes = !n->world,
                                     .data_dir = n->data_dir,

@@ -292,6 +292,7 @@ struct wkim_node {
     struct wk_limits limits;
     struct wkim_config *cfg;       /* our copy of what im borrows from */
     char *data_dir;
+    uint64_t first_start_ms; /* on data of an earlier release; 0: the data began under this one */
     uint64_t forget_from_ms; /* nothing is forgotten before this Unix time; retention.c */
     struct im_secret manager_token, webhook_secret; /* live.c */
     _Atomic uint8_t *unfilled;                      /* unfilled.c: for each key of config.def */

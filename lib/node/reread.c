@@ -205,8 +205,10 @@ static void reread_ask_cause(struct copy *c)
                                     .expired = im_expired(c->all->shard->clock, &c->message,
                                                           c->all->shard->wall_ms) };
     struct wk_buf in = WK_BUF_INIT;
+    const bool expiry_applies = im_deletion_of(&c->all->node->im->opt).retention.on;
+    const bool outlives = q.expired ? !expiry_applies : c->all->outlives_retention;
 
-    if (!q.expired && !c->all->outlives_retention) {
+    if (!outlives) {
         reread_settle(c, WK_COPY_REMOVED);
     } else {
         im_withdrawn_encode(&in, &q);

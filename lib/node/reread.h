@@ -18,8 +18,9 @@ enum wk_copy_state {
     WK_COPY_REMOVED
 };
 
-/* For up to `max` copies; NULL without memory.  A copy outlives the expiry of its message, and with
- * `outlives_retention` also its removal by retention, unless it was changed or deleted before. */
+/* For up to `max` copies; NULL without memory.  A copy outlives the expiry of its message only
+ * with retention.on: false, and its removal by a limit only with `outlives_retention`.  It outlives
+ * neither if the message was changed or deleted before. */
 struct wk_reread *wk_reread_new(wkim_node *n, size_t max, bool outlives_retention);
 void wk_reread_free(struct wk_reread *r); /* NULL allowed */
 /* Keeps nothing of *copy, whose payload it ignores.  A copy without a channel can only be erased,

@@ -24,8 +24,10 @@
 #include "base/cursor.h"
 #include "base/folder.h"
 #include "base/hash.h"
+#include "base/level.h"
 #include "control/control.h"
 #include "node/node.h"
+#include "node/removal.h"
 
 #define FILE_NAME "RETENTION"
 #define TICK_MS 1000
@@ -33,7 +35,7 @@
 
 /* The order is stored and sent. */
 enum key {
-    ON,
+    ON, /* wk_retention_is_asked_for */
     AGE,
     MESSAGES,
     BYTES,
@@ -45,6 +47,9 @@ enum key {
     FEED_BYTES,
     FILES, /* Releases before 0.9.0 end before this one, and so keep the files. */
     FORGET_FROM, /* a Unix time and no setting; 0.9.0 ends before this one */
+    NOT_OFF,     /* retention.on, which is true by default */
+    FIRST_START, /* a Unix time, see config/first_start.h */
+    FILES_FROM,  /* a Unix time */
     KEYS
 };
 enum unit { SWITCH, MILLISECONDS, NUMBER };
@@ -68,6 +73,9 @@ static const struct {
     [FEED_BYTES] = { "feed.maxBytes", NUMBER, HIGHEST, FEED },
     [FILES] = { "files.deleteAfter", MILLISECONDS, ZERO_OR_HIGHEST, KEYS },
     [FORGET_FROM] = { NULL, NUMBER, HIGHEST, KEYS },
+    [NOT_OFF] = { "retention.on", SWITCH, LOWEST, KEYS },
+    [FIRST_START] = { NULL, NUMBER, HIGHEST, KEYS },
+    [FILES_FROM] = { NULL, NUMBER, HIGHEST, KEYS },
 };
 
 struct entry {
@@ -151,6 +159,7 @@ static uint16_t retention_next_entry(struct wk_cursor *in, struct entry *out)
 
     for (enum key k = 0; k < KEYS; k++)
         out->values[k] = k < FILES || wk_cursor_left(&values) ? wk_cursor_u64(&values) : 0;
+    out->values[NOT_OFF] |= out->values[ON]; /* 0.9.0 sends only the latter. */
     if (in->bad || values.bad || id >= WK_NODES_MAX)
         return 0;
     memcpy(out->uuid, uuid.p, uuid.n);
@@ -446,9 +455,29 @@ static struct agreement retention_agreed(struct wk_retention *r)
 }
 
 /* A default that was new to this data at an upgrade counts its time from then. */
-static uint64_t retention_forget_ms(const wkim_node *n, uint64_t after_ms, uint64_t from_ms)
+static uint64_t retention_after_ms(const wkim_node *n, uint64_t after_ms, uint64_t from_ms)
 {
-    return from_ms && wk_clock_wall_ms(n->clock) < from_ms ? 0 : after_ms;
+    return from_ms && wk_clock_age_ms(n->clock) < from_ms ? 0 : after_ms;
+}
+
+/* Without retention.on: true, the earlier release had kept the messages that expired under it. */
+static uint64_t retention_expired_from_ms(const wkim_node *n, bool asked_for, uint64_t first_ms)
+{
+    const bool in_grace = wk_clock_age_ms(n->clock) < first_ms + WK_REMOVAL_GRACE_MS;
+
+    return !asked_for && in_grace ? first_ms : 0;
+}
+
+static uint64_t retention_files_from_ms(const wkim_node *n)
+{
+    const bool is_new = n->first_start_ms && !wkim_config_is_set(n->cfg, keys[FILES].name);
+
+    return is_new ? n->first_start_ms + WK_REMOVAL_GRACE_MS : 0;
+}
+
+bool wk_retention_is_asked_for(const wkim_config *cfg)
+{
+    return wkim_config_is_set(cfg, keys[ON].name) && wkim_config_int(cfg, keys[ON].name);
 }
 
 void wk_retention_apply(void *node, struct im_deletion *d)
@@ -456,18 +485,23 @@ void wk_retention_apply(void *node, struct im_deletion *d)
     const wkim_node *n = node;
 
     if (!n->retention) {
-        d->retention.forget_ms = retention_forget_ms(n, d->retention.forget_ms, n->forget_from_ms);
+        d->retention.forget_ms = retention_after_ms(n, d->retention.forget_ms, n->forget_from_ms);
+        d->retention.expired_from_ms =
+            retention_expired_from_ms(n, !d->retention.old_limits_sleep, n->first_start_ms);
         return;
     }
     const struct agreement a = retention_agreed(n->retention);
 
     d->paused = a.awaited != 0;
-    d->retention.on = a.most[ON].value;
+    d->retention.on = a.most[NOT_OFF].value;
+    d->retention.old_limits_sleep = !a.most[ON].value;
+    d->retention.expired_from_ms =
+        retention_expired_from_ms(n, a.most[ON].value, a.most[FIRST_START].value);
     d->retention.keep = (struct wk_keep){ .age_s = a.most[AGE].value / 1000,
                                           .messages = a.most[MESSAGES].value,
                                           .bytes = a.most[BYTES].value };
     d->retention.forget_ms =
-        retention_forget_ms(n, a.most[FORGET].value, a.most[FORGET_FROM].value);
+        retention_after_ms(n, a.most[FORGET].value, a.most[FORGET_FROM].value);
     d->retention.abuse_records = a.most[ABUSE].value;
     d->feed = (struct im_feed_options){ .on = a.most[FEED].value,
                                         .max_age_ms = a.most[FEED_AGE].value,
@@ -487,12 +521,12 @@ uint64_t wk_retention_forget_ms(const wkim_node *n)
 
 int wk_retention_file_ms(const wkim_node *n, uint64_t *ms)
 {
-    *ms = (uint64_t)wkim_config_int(n->cfg, keys[FILES].name);
+    *ms = retention_after_ms(n, wk_removal_files_ms(n->cfg), retention_files_from_ms(n));
     if (!n->retention || !*ms)
         return WKIM_OK;
     const struct agreement a = retention_agreed(n->retention);
 
-    *ms = a.awaited ? 0 : a.most[FILES].value;
+    *ms = a.awaited ? 0 : retention_after_ms(n, a.most[FILES].value, a.most[FILES_FROM].value);
     return a.awaited ? WKIM_EAGAIN : WKIM_OK;
 }
 
@@ -526,6 +560,17 @@ static struct text retention_text(enum key k, uint64_t value)
     return t;
 }
 
+/* retention.on has three states and two keys, of which one is reported.  0.9.0 is off by default,
+ * which is no mistake in a file while members may still run it. */
+static bool retention_matters(const wkim_node *n, const struct agreement *a, enum key k)
+{
+    const enum key needs = keys[k].needs;
+
+    if (k == NOT_OFF)
+        return !a->least[ON].value && wkim_node_level(n) >= WK_LEVEL_9;
+    return keys[k].name && (needs == KEYS || a->most[needs].value || a->least[needs].value);
+}
+
 void wk_retention_warnings(const wkim_node *n, wk_retention_warn_fn warn, void *user)
 {
     char text[200];
@@ -534,19 +579,19 @@ void wk_retention_warnings(const wkim_node *n, wk_retention_warn_fn warn, void *
         return;
     const struct agreement a = retention_agreed(n->retention);
     const bool would_delete =
-        a.most[ON].value || a.most[FORGET].value || a.most[FEED].value || a.most[FILES].value;
+        a.most[NOT_OFF].value || a.most[FORGET].value || a.most[FEED].value || a.most[FILES].value;
 
     for (enum key k = 0; k < KEYS; k++) {
-        const enum key needs = keys[k].needs;
-        const bool matters = needs == KEYS || a.most[needs].value || a.least[needs].value;
-
-        if (!keys[k].name || !matters || a.most[k].value == a.least[k].value)
+        if (!retention_matters(n, &a, k) || a.most[k].value == a.least[k].value)
             continue;
+        const bool is_unset = k == ON && a.most[NOT_OFF].value;
+        const struct text most = retention_text(k, a.most[k].value);
+
         (void)snprintf(text, sizeof(text),
                        "%s differs: node %u has %s, but the value of node %u applies, which keeps "
                        "the most: %s",
                        keys[k].name, a.least[k].node, retention_text(k, a.least[k].value).of,
-                       a.most[k].node, retention_text(k, a.most[k].value).of);
+                       a.most[k].node, is_unset ? "not set" : most.of);
         warn(user, keys[k].name, text);
     }
     if (!a.awaited || !a.is_reported || !would_delete)
@@ -586,7 +631,12 @@ int wk_retention_start(wkim_node *n, wk_retention_updated_fn updated, wkim_error
     own->stamp = claim.boot;
     for (enum key k = 0; k < FORGET_FROM; k++)
         own->values[k] = (uint64_t)wkim_config_int(n->cfg, keys[k].name);
+    own->values[NOT_OFF] = own->values[ON];
+    own->values[ON] = wk_retention_is_asked_for(n->cfg);
+    own->values[FILES] = wk_removal_files_ms(n->cfg);
     own->values[FORGET_FROM] = n->forget_from_ms;
+    own->values[FIRST_START] = n->first_start_ms;
+    own->values[FILES_FROM] = retention_files_from_ms(n);
     own->values[FEED] |= (uint64_t)wkim_config_int(n->cfg, "search.on");
     retention_load(r);
     retention_update(r, &m, r->started_ms);

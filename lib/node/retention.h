@@ -13,6 +13,9 @@ typedef void (*wk_retention_updated_fn)(wkim_node *n, const struct wk_members *m
 int wk_retention_start(wkim_node *n, wk_retention_updated_fn updated, wkim_error *err);
 void wk_retention_free(wkim_node *n);
 
+/* Whether the file says retention.on: true.  Only then do the node's own limits apply, and those
+ * that channels got while retention was off. */
+bool wk_retention_is_asked_for(const wkim_config *cfg);
 /* For im_options.on_deletion: replaces this node's limits in *d by the cluster's. */
 void wk_retention_apply(void *node, struct im_deletion *d);
 /* The same for retention.forgetAfter alone; 0: nothing may be forgotten now. */

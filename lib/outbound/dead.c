@@ -16,6 +16,7 @@
 #include "outbound/dead_file.h"
 
 #define FILES 8 /* bytes_max is this many files of letters */
+#define SPANS 32 /* a file collects letters for this part of their life */
 #define FILE_BYTES_MIN 65536
 #define FILE_BYTES_MAX 67108864
 #define SAY_AGAIN_S 10
@@ -137,14 +138,16 @@ void wk_dead_expire(struct wk_dead *d, uint64_t now_s, uint64_t age_s)
     (void)pthread_mutex_lock(&d->lock);
     struct wk_dead_file *last = d->n_files ? d->files[d->n_files - 1] : NULL;
     bool ids_rise = last != NULL;
-    if (last && last->n && last->first_s + age_s / FILES < now_s) {
+    if (last && last->n && last->first_s + age_s / SPANS < now_s) {
         last->sealed = true;
         ids_rise = dead_last_file(d, 0, &last) == WKIM_OK;
     }
     if (ids_rise && !last->n && !last->listed)
         ids_rise = wk_dead_file_create(d->dir, last);
     for (size_t i = ids_rise ? d->n_files - 1 : 0; i-- > 0;) {
-        if (d->files[i]->newest_s + age_s < now_s && wk_dead_file_unlink(d->dir, d->files[i])) {
+        const bool is_due = d->files[i]->newest_s + age_s - age_s / SPANS < now_s;
+
+        if (is_due && wk_dead_file_unlink(d->dir, d->files[i])) {
             dropped += d->files[i]->open;
             dead_forget_file(d, i);
         }

@@ -51,8 +51,8 @@ wkim_ssize wk_dead_list(struct wk_dead *d, uint64_t after, const char *event,
 int wk_dead_remove(struct wk_dead *d, uint64_t id);
 /* Removes all letters of that event ("": of all events).  Returns how many; WKIM_EIO: some stay. */
 wkim_ssize wk_dead_remove_all(struct wk_dead *d, const char *event);
-/* Drops the files whose letters are all older than age_s.  Call it regularly: it also starts a new
- * file after an eighth of that time. */
+/* Drops whole files, so that no letter gets older than age_s, and none goes before 31/32 of it.
+ * Call it regularly: it also starts a new file after the remaining 1/32. */
 void wk_dead_expire(struct wk_dead *d, uint64_t now_s, uint64_t age_s);
 
 /* Marks letters that are to be sent again.  Marks do not survive a restart. */

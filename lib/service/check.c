@@ -78,8 +78,7 @@ static void check_sign_in(const wkim_config *cfg, struct wk_problems *p)
  * --strict-config, so the warning is advice on compat. */
 static void check_minutes(const wkim_config *cfg, struct wk_problems *p)
 {
-    static const char *const keys[] = { "retention.maxAge", "retention.forgetAfter",
-                                        "feed.maxAge" };
+    static const char *const keys[] = { "retention.forgetAfter", "feed.maxAge" };
 
     for (size_t i = 0; i < sizeof(keys) / sizeof(keys[0]); i++) {
         const char *text = wkim_config_get(cfg, keys[i]);

@@ -16,7 +16,7 @@ struct Table {
     std::string first, last;                     // keys
     uint64_t oldest_write = 0, newest_write = 0; // RocksDB's sequence numbers
     uint64_t entries = 0, deletions = 0, range_deletions = 0;
-    uint64_t deleted_at_s = 0; // of its oldest deletion
+    uint64_t deleted_at_s = 0; // of its oldest write that may have deleted or replaced a row
     double dead = 0;           // the share of its bytes that no read can see
     bool rewrite = false;      // even if that frees nothing
     bool sink = false;         // it must be merged with everything beneath it

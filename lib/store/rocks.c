@@ -707,8 +707,8 @@ int wk_rocks_open(struct wk_store *s, const char *dir, const struct wk_store_opt
     r->reserve_bytes = opt ? opt->reserve_bytes : 0;
     r->memtable_bytes = wk_rocks_memtable_bytes(opt);
     r->compactor = wk_compactor_new(&(struct wk_compactor_options){
-        r->memtable_bytes, opt ? opt->purge_s : 0, opt ? opt->background_threads : 0, rock_space,
-        rock_on_damage, rock_on_merged, r });
+        r->memtable_bytes, opt ? opt->purge_s : 0, opt && opt->steady_deletions,
+        opt ? opt->background_threads : 0, rock_space, rock_on_damage, rock_on_merged, r });
     pthread_mutex_init(&r->flush_lock, NULL);
     pthread_mutex_init(&r->turn_lock, NULL);
     wk_cond_init(&r->turn);

@@ -78,7 +78,14 @@ uint64_t number_of(const std::string &path)
     return strtoull(path.c_str() + path.rfind('/') + 1, nullptr, 10);
 }
 
-Known describe(const rocksdb::SstFileMetaData &file,
+// Any write may have replaced a row, as a recall does.  RocksDB clears the sequence number of a
+// write once nothing older of its key is left, in that table or beneath it.
+bool may_hide_rows(const Table &t)
+{
+    return t.deletions || t.newest_write;
+}
+
+Known describe(const rocksdb::SstFileMetaData &file, int level,
                const std::shared_ptr<const rocksdb::TableProperties> &properties)
 {
     Known t;
@@ -95,6 +102,8 @@ Known describe(const rocksdb::SstFileMetaData &file,
     t.range_deletions = properties->num_range_deletions;
     const std::string *at = t.property(DELETED_AT);
     t.deleted_at_s = at ? strtoull(at->c_str(), nullptr, 10) : file.oldest_ancester_time;
+    if (level == 0 && file.oldest_ancester_time) // Its writes are older than their flush.
+        t.deleted_at_s = std::min(t.deleted_at_s, file.oldest_ancester_time);
     return t;
 }
 
@@ -196,7 +205,7 @@ Status wk_compactor::refresh(Family &f) const
         for (const auto &file : level.files) {
             Known &t = f.tables[file.file_number];
             if (!t.properties) {
-                t = describe(file, properties.at(file.file_number));
+                t = describe(file, level.level, properties.at(file.file_number));
                 t.indivisible = level.level > 0 && split_failed;
                 f.deletions_since += level.level == 0 ? t.deletions : 0;
             }
@@ -233,7 +242,7 @@ Limits wk_compactor::limits(const Family &f, const Disk &disk) const
     // A chat loads fastest from an unmerged table, but only merged ones give space back.
     const size_t more = 2 * LEVEL0_MESSAGES;
     const bool roomy = l.dead >= DEAD_MAX && l.job_bytes >= more * opt.memtable_bytes;
-    const size_t messages = roomy && !opt.purge_s ? more : LEVEL0_MESSAGES;
+    const size_t messages = roomy && !opt.steady_deletions ? more : LEVEL0_MESSAGES;
     l.level0_tables = &f == &families.front() ? messages : LEVEL0_OTHERS;
     return l;
 }
@@ -268,7 +277,7 @@ void wk_compactor::mark(Family &f, const Limits &l) const
             // A date in the future is from a wrong clock, and tells nothing.
             const bool old =
                 t.deleted_at_s + opt.purge_s <= now_s || t.deleted_at_s > now_s + DAY_S;
-            const bool purge = opt.purge_s && t.deletions && old && !snapshots;
+            const bool purge = opt.purge_s && may_hide_rows(t) && old && !snapshots;
             const bool large = t.bytes > l.job_bytes / 2; // divide it while there is room
             const bool sampled = t.property(SAMPLES);
 
@@ -314,6 +323,7 @@ void wk_compactor::measure(Family &f) const
 Status wk_compactor::compact(Family &f, Job job, const Limits &l, const wk_gaps *gaps)
 {
     const bool late = f.runs.size() >= LEVEL0_URGENT + LEVELS;
+    const bool drops_hidden_rows = job.level == LEVELS - 1 && !snapshots;
     // Tables of equal size, without a small one at the end.
     const uint64_t live = job.bytes - job.dead_bytes, pieces = live / l.table_bytes + 1;
     rocksdb::CompactionOptions options;
@@ -331,7 +341,7 @@ Status wk_compactor::compact(Family &f, Job job, const Limits &l, const wk_gaps 
     for (const Table *t : output.job.inputs) {
         numbers.push_back(t->number);
         names.push_back(std::to_string(t->number) + ".sst");
-        if (t->deletions)
+        if (may_hide_rows(*t) && !drops_hidden_rows)
             output.deleted_at_s = std::min(output.deleted_at_s, t->deleted_at_s);
     }
     const auto work = [&] {

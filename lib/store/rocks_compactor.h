@@ -17,8 +17,9 @@ struct wk_compactor_disk {
 };
 struct wk_compactor_options {
     uint64_t memtable_bytes;
-    uint64_t purge_s; /* deleted rows leave the tables after this long; 0: when it pays */
-    int threads;      /* of one compaction, while they are behind */
+    uint64_t purge_s; /* deleted and replaced rows leave the tables after it; 0: when it pays */
+    bool steady_deletions;
+    int threads; /* of one compaction, while they are behind */
     /* These are called on the compactor's thread.  False: the disk fails, so nothing starts. */
     bool (*space)(void *user, struct wk_compactor_disk *out);
     void (*damaged)(void *user, const char *error);

@@ -24,7 +24,8 @@ struct wk_store_options {
     uint64_t memtable_bytes;     /* state kept in memory before it is written out */
     int background_threads;
     uint64_t reserve_bytes; /* storage.reserve: compactions leave it free while they can */
-    uint64_t purge_s; /* deleted rows leave the tables this long after their flush; 0: no limit */
+    uint64_t purge_s; /* deleted and replaced rows leave the tables after this long; 0: no limit */
+    bool steady_deletions; /* old messages go as new ones come, so merging early frees space */
     /* NULL: the open leaves the large tables of earlier releases as they are (convert.h). */
     const struct wk_conversion_host *conversion;
     /* Of new tables; what is there stays readable.  One that the library was built without is
@@ -177,7 +178,12 @@ int wk_sent_get(struct wk_store *s, uint32_t slot, const struct wk_channel_key *
 
 /* ---- channels -------------------------------------------------------------------------------- */
 /* Limits of a channel's history: those that are set hold instead of the node's; 0: none. */
-enum wk_keep_bits { WK_KEEP_AGE = 1, WK_KEEP_MESSAGES = 2, WK_KEEP_BYTES = 4 };
+enum wk_keep_bits {
+    WK_KEEP_AGE = 1,
+    WK_KEEP_MESSAGES = 2,
+    WK_KEEP_BYTES = 4,
+    WK_KEEP_AWAKE = 8 /* from feature level 9: they were set while retention was not off */
+};
 struct wk_keep {
     uint8_t set; /* enum wk_keep_bits */
     uint64_t age_s, messages, bytes;

@@ -12,7 +12,7 @@ import server as srv
 SECRET, DAY_MS = "9f3c1b7e5a0d4c68", 86400000
 DOORS = {"tokenAuthOn", "customerService.visitorsOn", "event.pushPrivate"}
 DIALECT = set(re.findall(r'^WK_VALUE\("wukongim2", "([\w.]+)"', (srv.ROOT / "lib/config/compat.def").read_text(), re.MULTILINE))
-FOR_ALL = {"manager.allUsers", "clients.adminsModerate", "retention.forgetAfter", "retention.keepAbuseRecords"}
+FOR_ALL = {"manager.allUsers", "clients.adminsModerate", "retention.forgetAfter", "retention.keepAbuseRecords", "retention.on"}
 
 
 class Check(unittest.TestCase):
@@ -37,7 +37,8 @@ class Check(unittest.TestCase):
         self.assertEqual(self.changed("defaults: 0.5"), DOORS | DIALECT | FOR_ALL)
         self.assertEqual(self.changed("tokenAuthOn: true"), DOORS - {"tokenAuthOn"} | DIALECT | FOR_ALL)
         self.assertEqual(self.changed("compat: [wukongim2]"), DOORS | FOR_ALL)
-        self.assertEqual(self.changed("defaults: 0.6"), {"event.pushPrivate"})
+        self.assertEqual(self.changed("defaults: 0.6"), {"event.pushPrivate", "retention.on"})
+        self.assertEqual(self.changed("defaults: 0.7\nfiles.dir: files"), {"retention.on", "files.deleteAfter"})
 
     def test_it_names_the_keys_that_keep_the_old_results(self):
         self.assertRegex(self.check("", "--strict-config"), "(?s)ok, 0 warnings.*WK_HTTPOPEN=true.*WK_COMPAT=wukongim2")
@@ -45,8 +46,8 @@ class Check(unittest.TestCase):
         self.assertIn("httpOpen: true", self.check("defaults: 0.7\nmanagerToken: change-me"))
         self.assertIn("cluster.joinToken", self.check(f"defaults: 0.7\nmanagerToken: {SECRET}\ncluster.initNodes: [1001@a, 1002@b]"))
 
-    def test_a_file_from_either_init_gets_no_notes(self):
-        self.assertEqual(self.check(f"defaults: 0.7\nmanagerToken: {SECRET}"), "config: ok, 0 warnings\n")
+    def test_a_file_from_the_last_init_gets_one_note_and_a_new_one_none(self):
+        self.assertRegex(self.check(f"defaults: 0.7\nmanagerToken: {SECRET}"), r"\Aconfig: ok, 0 warnings\ninfo: upgrade: retention.on .*\n\Z")
         self.command("init")
         self.assertEqual(self.command("check-config", "-c", "wk.yaml"), "config: ok, 0 warnings\n")
         self.assertNotIn("defaults", (self.folder / "wk.yaml").read_text())

@@ -41,12 +41,12 @@ class SharedRetention(three.Running, unittest.TestCase):
     def test_every_key_that_deletes_is_compared_also_after_a_reload(self) -> None:
         cluster = self.serve(OPTIONS, start=False, count=2)
         first, second = cluster.nodes
-        f.configure(first, {"retention": {"maxAge": "90m", "maxBytes": 5000, "forgetAfter": "1h", "keepAbuseRecords": False}})
+        f.configure(first, {"retention": {"maxAge": "0h90m", "maxBytes": 5000, "forgetAfter": "60m", "keepAbuseRecords": False}})
         f.configure(second, {"retention": {"on": False, "maxAge": "90d", "forgetAfter": 0},
                              "feed": {"on": True, "maxAge": "1h", "maxBytes": 2048}})
         checked = f.command(first, "check-config", "--strict-config", "--set", "tokenAuthOn=true")
         self.assertEqual(checked.returncode, 0, checked.stdout)
-        self.assertIn("retention.maxAge: 90m means 90 minutes", checked.stdout)
+        self.assertIn("retention.forgetAfter: 60m means 60 minutes", checked.stdout)
         cluster.start()
         applied = {"retention.on": "false", "retention.maxAge": "90d", "retention.maxBytes": "no limit",
                    "retention.forgetAfter": "no limit", "retention.keepAbuseRecords": "true",

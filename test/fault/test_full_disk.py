@@ -127,7 +127,7 @@ class WayOut(SmallDisks):
         (disk_of(node) / "other").write_bytes(bytes(shutil.disk_usage(disk_of(node)).free - 5 * MIB // 2))
         srv.wait_for(lambda: not self.send(10))
         room = load.ROOMS[0]
-        self.accepted("/channel/retention", channel(room, max_messages=5))
+        self.accepted("/channel/retention", channel(room, max_messages=1000000))
         self.accepted("/channel/subscriber_remove", channel(room, subscribers=["ann"]))
         admin = Manager([node], "admin")
         self.assertEqual(admin.call("POST", "user/erase", uid="reader")[0], 202)

@@ -485,6 +485,21 @@ static void checks_file_deletion(const wkim_node *n, long long id, json_t *list)
                        "attachments wait for their deletion on node %lld: %s", id, f.backlog);
 }
 
+static void checks_sleeping_limits(const wkim_node *n, long long id, json_t *list)
+{
+    struct im_counters counters = { 0 };
+
+    if (n->im)
+        im_count(n->im, &counters);
+    const long long channels = (long long)counters.sleeping_limits;
+
+    if (channels)
+        wk_problem_add(list, WK_PROBLEM_LIMITS_ASLEEP, id, channels,
+                       "node %lld leads channels (%lld) whose limits delete nothing, because they "
+                       "were set while retention was off or below feature level 9",
+                       id, channels);
+}
+
 static void checks_backup(const wkim_node *n, long long id, json_t *list)
 {
     wkim_error why;
@@ -520,6 +535,7 @@ void wk_check_node(struct wk_monitor *m, const struct wk_status *s, const json_t
     checks_settings(m->http->node, s, list);
     checks_secrets(m->http->node, s->node, list);
     checks_file_deletion(m->http->node, s->node, list);
+    checks_sleeping_limits(m->http->node, s->node, list);
     wk_check_sign_in(m->http->node, s->node, list);
     wk_check_twins(m->http->node, s, list);
     checks_refusals(m, s->node, list);

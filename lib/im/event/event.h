@@ -42,6 +42,7 @@ int im_events_message_seq(struct im_slot *is, const struct wk_channel_key *key,
                           wkim_slice client_msg_no, uint64_t *seq);
 /* Sets *text to the saved text of the message's lane "main"; empty if there is none. */
 int im_events_answer(struct im_slot *is, const struct wk_record *r, struct wk_buf *text);
+uint64_t im_stream_name_seq(wkim_slice name); /* 0: it is a client_msg_no */
 /* rows.c */
 int im_lane_forget_apply(struct im_slot *is, struct wk_txn *txn, const struct im_command *cmd);
 /* Deletes the streams that are named after these sequence numbers. */

@@ -64,7 +64,6 @@ struct im_events {
 wkim_slice im_stream_key(struct wk_key *k, const struct wk_channel_key *channel, wkim_slice name);
 #define IM_STREAM_NAME_BYTES 12
 wkim_slice im_stream_name(uint8_t out[IM_STREAM_NAME_BYTES], uint64_t message_seq);
-uint64_t im_stream_name_seq(wkim_slice name); /* 0: it is a client_msg_no */
 /* From the store; any thread.  WKIM_OK also when there are no lanes. */
 int im_stream_load(struct im_slot *is, const struct wk_channel_key *channel, wkim_slice name,
                    struct im_stream **out);

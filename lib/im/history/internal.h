@@ -32,6 +32,9 @@ struct im_look {
     const struct im *im;
     struct wk_keep limits;  /* the cluster's, when the look began */
     uint64_t forget_ms;     /* likewise */
+    bool old_limits_sleep;  /* likewise */
+    uint64_t expired_from_ms; /* likewise */
+    bool has_awake;         /* as in im_keep; the look may set it */
     uint64_t now_ms;        /* wall clock */
     uint64_t age_ms;        /* wk_clock_age_ms */
     struct im_pass pass;
@@ -47,6 +50,7 @@ struct im_look {
 void im_look_erase(struct im_look *l); /* rows below floors */
 void im_look_pass(struct im_look *l);  /* keeper_due.c: what limits and time limits say */
 void im_look_over(struct im_look *l);  /* expired messages */
+void im_look_survey(struct im_look *l); /* keeper_survey.c: which channels have limits */
 #define IM_NEVER UINT64_MAX
 /* Applies the limits, and returns when to do so again if the channel does not change.  Sets `more`
  * if it needs another look at once. */

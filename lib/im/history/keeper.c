@@ -72,9 +72,20 @@ static struct im_slot *keeper_slot_of(const struct step *st)
 
 /* ---- the end of a step ----------------------------------------------------------------------- */
 
-static void keeper_take_position(struct im_keep *keep, struct im_look *l, uint64_t now_ms,
+static void keeper_set_sleeping(struct im_slot *is, uint64_t channels)
+{
+    wk_count(&is->count->sleeping_limits, channels - is->keep.sleeping);
+    is->keep.sleeping = channels;
+}
+
+static void keeper_take_position(struct im_slot *is, struct im_look *l, uint64_t now_ms,
                                  uint64_t pause)
 {
+    struct im_keep *keep = &is->keep;
+
+    if (l->pass.surveyed)
+        keeper_set_sleeping(is, l->pass.sleeping);
+    keep->has_awake |= l->has_awake;
     keep->scanning = l->more;
     keep->scan_at_ms = now_ms + pause;
     keep->pass = l->pass;
@@ -123,7 +134,7 @@ static void keeper_finish(struct step *st)
     if (is)
         is->keep.loading = st->loading;
     if (is && st->kind == STEP_PASS && st->rc == WKIM_OK)
-        keeper_take_position(&is->keep, &st->look, now, k->im->opt.retention.scan_ms);
+        keeper_take_position(is, &st->look, now, k->im->opt.retention.scan_ms);
     if (is && st->kind == STEP_SWEEP && st->rc == WKIM_OK) {
         is->sweep.due_ms = st->look.sweep.due_ms;
         is->sweep.scanned = st->look.sweep.scanned;
@@ -271,6 +282,9 @@ static int keeper_start(struct im_keeper *k, enum step_kind kind, struct im_slot
     if (is) {
         st->look.limits = is->keep.limits;
         st->look.forget_ms = is->keep.forget_ms;
+        st->look.old_limits_sleep = is->keep.old_limits_sleep;
+        st->look.expired_from_ms = im_deletion_of(&k->im->opt).retention.expired_from_ms;
+        st->look.has_awake = is->keep.has_awake;
         st->look.sweep = is->sweep;
         is->keep.woken = false;
         st->epoch = is->keep.epoch;
@@ -302,10 +316,16 @@ static void keeper_follow(struct im_slot *is, const struct im_retention *o)
     struct im_keep *keep = &is->keep;
 
     if (keep->limits.age_s != o->keep.age_s || keep->limits.messages != o->keep.messages ||
-        keep->limits.bytes != o->keep.bytes) {
+        keep->limits.bytes != o->keep.bytes || keep->old_limits_sleep != o->old_limits_sleep) {
         keep->limits = o->keep;
+        keep->old_limits_sleep = o->old_limits_sleep;
         keep->pass = (struct im_pass){ 0 };
         wk_buf_clear(&keep->cursor);
+        keeper_set_sleeping(is, 0);
+    }
+    if (keep->recount && !keep->scanning) {
+        keep->recount = keep->pass.surveyed = false;
+        keep->pass.sleeping = 0;
     }
     if (keep->forget_ms != o->forget_ms) {
         keep->forget_ms = o->forget_ms;
@@ -400,6 +420,7 @@ void im_keep_lead(struct im_slot *is)
 void im_keep_close(struct im_slot *is)
 {
     keeper_set_erasing(is, false);
+    keeper_set_sleeping(is, 0);
     wk_list_remove(&is->keep.link);
     wk_buf_fini(&is->keep.cursor);
     is->keep.scanning = false;

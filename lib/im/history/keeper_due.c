@@ -10,7 +10,7 @@
 #define CLOCK_SKEW_MS 2000
 #define SET_BACK_MS 300000 /* if the time went back so far, due times may be too late */
 
-enum phase { EXPIRED, BEGIN, MARKED, QUEUED, WITH_MESSAGES, WITH_HOLES, END };
+enum phase { EXPIRED, SURVEY, BEGIN, MARKED, QUEUED, WITH_MESSAGES, WITH_HOLES, END };
 
 /* An empty value deletes the row. */
 static void due_edit(struct im_look *l, wkim_slice key, wkim_slice value)
@@ -25,7 +25,11 @@ static void due_save_state(struct im_look *l)
     struct wk_key k;
 
     l->pass.state.written_ms = l->now_ms;
-    im_due_state_encode(&value, &l->pass.state);
+    struct im_due_state stored = l->pass.state;
+
+    /* The index lacks the channels whose limits sleep, and retention.on: true must find those. */
+    stored.complete &= !l->pass.sleeping;
+    im_due_state_encode(&value, &stored);
     due_edit(l, im_due_key(&k, IM_DUE_STATE, 0, NULL), wk_buf_slice(&value));
     l->edits.oom |= value.oom;
     wk_buf_fini(&value);
@@ -182,7 +186,7 @@ static void due_check_with_holes(struct im_look *l)
     due_check_list(l, &list,
                    wk_channel_scan(l->store, l->slot, due_cursor(l, &at), due_list_channel, &list));
     if (!l->more) {
-        l->pass.state.complete = true;
+        l->pass.state.complete = l->pass.built = true;
         due_save_state(l);
     }
 }
@@ -202,6 +206,8 @@ static void due_begin(struct im_look *l)
         rc = due_list(l, IM_DUE_MARK, s->generation, &marks);
     wk_buf_fini(&marks.keys);
     l->rc = rc < 0 ? rc : WKIM_OK;
+    if (p->sleeping)
+        s->complete = p->built;
     if (s->limits.age_s != limits->age_s || s->limits.messages != limits->messages ||
         s->limits.bytes != limits->bytes || l->now_ms + SET_BACK_MS < s->written_ms)
         s->complete = false;
@@ -218,12 +224,21 @@ static void due_run_phase(struct im_look *l)
 
     switch (p->phase) {
     case EXPIRED: im_look_over(l); break;
+    case SURVEY: im_look_survey(l); break;
     case BEGIN: due_begin(l); break;
     case MARKED: due_check_index(l, IM_DUE_MARK, &p->marks_from, p->state.generation - 1); break;
     case QUEUED: due_check_index(l, IM_DUE_QUEUE, &p->queue_from, p->until_ms); break;
     case WITH_MESSAGES: due_check_with_messages(l); break;
     default: due_check_with_holes(l); break;
     }
+}
+
+/* A slot in which nothing has a limit needs no index, and its sends then write no marks. */
+static enum phase due_end_of_pass(const struct im_look *l)
+{
+    if (l->old_limits_sleep && !l->has_awake && l->pass.phase <= BEGIN)
+        return BEGIN;
+    return l->pass.state.complete ? WITH_MESSAGES : END;
 }
 
 void im_look_pass(struct im_look *l)
@@ -235,7 +250,8 @@ void im_look_pass(struct im_look *l)
         if (l->rc != WKIM_OK || l->more)
             break;
         wk_buf_fini(&l->cursor);
-        if (++p->phase >= (p->state.complete ? WITH_MESSAGES : END)) {
+        p->phase++;
+        if (p->phase >= due_end_of_pass(l)) {
             p->phase = EXPIRED;
             break;
         }

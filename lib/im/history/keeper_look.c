@@ -1,7 +1,9 @@
 /* One look of a keeper at the store, on a reader thread: which commands are due. */
 #include "im/history/internal.h"
+#include "base/be64.h"
 #include "base/clock.h"
 #include "im/channel/bounds.h"
+#include "im/channel/limits.h"
 #include "im/channel/msgno.h"
 #include "im/channel/revision.h"
 #include "im/message/tombstone.h"
@@ -293,8 +295,10 @@ void im_look_over(struct im_look *l)
 {
     struct over o = { .look = l };
     struct wk_buf b = WK_BUF_INIT;
-    int rc = wk_row_scan(l->store, l->slot, IM_TABLE_EXPIRY, WK_LIT(""), wk_buf_slice(&l->cursor),
-                         look_add_over, &o);
+    uint8_t first[sizeof(uint64_t)];
+    const wkim_slice from =
+        l->cursor.n ? wk_buf_slice(&l->cursor) : wk_put_be64(first, l->expired_from_ms);
+    int rc = wk_row_scan(l->store, l->slot, IM_TABLE_EXPIRY, WK_LIT(""), from, look_add_over, &o);
     struct wk_cursor c = wk_cursor(wk_buf_slice(&o.keys));
 
     l->rc = rc < 0 ? rc : WKIM_OK;
@@ -436,6 +440,8 @@ static int look_limits_of(const struct im_look *l, struct history *h)
 
     if (id.command)
         rc = look_channel_get(l, &base, &row);
+    if (l->old_limits_sleep && im_limits_may_sleep(&row.keep))
+        row.keep.set = 0;
     h->keep = im_limits_of(&l->limits, &row.keep);
     return rc;
 }

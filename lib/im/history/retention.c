@@ -15,6 +15,7 @@
 #include "im/channel/due.h"
 #include "im/channel/file_links.h"
 #include "im/channel/gaps.h"
+#include "im/channel/limits.h"
 #include "im/channel/mention.h"
 #include "im/channel/msgno.h"
 #include "im/channel/revision.h"
@@ -298,8 +299,12 @@ int im_limits_set_apply(struct im_slot *is, struct wk_txn *txn, const struct im_
     int rc = im_channel_get(is, l.key.type, l.key.id, &ch);
     if (rc != WKIM_OK)
         return rc;
-    ch->row.keep = (struct wk_keep){ .set = l.set, .age_s = l.age_s, .messages = l.messages,
-                                     .bytes = l.bytes };
+    const struct wk_keep keep = {
+        .set = l.set, .age_s = l.age_s, .messages = l.messages, .bytes = l.bytes
+    };
+
+    im_limits_note(is, &ch->row.keep, &keep);
+    ch->row.keep = keep;
     im_due_mark_commands(is, txn, ch);
     im_channel_save(is, txn, ch);
     return WKIM_OK;
@@ -346,7 +351,7 @@ static void retention_limits_read(struct im_slot *is, struct wk_call *c)
     im_row_a(&c->out, WK_LIT("used"), used.age_s, used.messages, used.bytes);
     im_row_a(&c->out, WK_LIT("history"), b.first, b.last,
              row.retained_from > row.erased_to + 1 ? row.retained_from - row.erased_to - 1 : 0);
-    c->number[0] = general.on;
+    c->number[0] = general.on && !(general.old_limits_sleep && im_limits_may_sleep(own));
 }
 
 enum wk_call_result im_limits_get_handle(struct im_slot *is, struct wk_call *c)

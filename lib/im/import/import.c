@@ -7,6 +7,7 @@
 #include "im/channel/readers.h"
 #include "im/channel/due.h"
 #include "im/channel/gaps.h"
+#include "im/channel/limits.h"
 #include "im/channel/mention.h"
 #include "im/channel/sent.h"
 #include "im/channel/thread.h"
@@ -319,6 +320,7 @@ static int import_state(struct import *i)
             ch->row.hidden_to[side] = hidden_to;
     }
     if (keep.set) {
+        im_limits_note(i->is, &ch->row.keep, &keep);
         ch->row.keep = keep;
         im_due_mark_commands(i->is, i->txn, ch);
     }

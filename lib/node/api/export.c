@@ -2,11 +2,13 @@
 #include "node/api/import.h"
 #include <stdio.h>
 #include "bundle/bundle.h"
+#include "config/config.h"
 #include "im/channel/file_links.h"
 #include "im/channel/pins.h"
 #include "im/channel/roles.h"
 #include "im/conversation/state.h"
 #include "im/erasure/erasure.h"
+#include "im/event/event.h"
 #include "im/event/lane.h"
 #include "im/profile.h"
 #include "im/push_requests.h"
@@ -34,6 +36,7 @@ struct exporting {
     bool log_due;       /* ... which has not come yet */
     struct wk_buf bytes, uid;
     uint64_t records, told_ms, waiting, skip;
+    uint64_t now_ms;
 };
 
 static void export_tell(void *user, const char *text)
@@ -72,6 +75,20 @@ static int export_channel_row(const struct exporting *e, const struct wk_channel
 
 /* ---- messages -------------------------------------------------------------------------------- */
 
+/* The node may have stopped before it could delete the message.  Those of visitors never expire. */
+static bool export_has_expired(const struct exporting *e, const struct wk_record *r)
+{
+    const wkim_config *cfg = e->opt.config;
+
+    if (!im_expired(NULL, r, e->now_ms) || (cfg && !wkim_config_int(cfg, "retention.on")))
+        return false;
+    const char *key = "customerService.visitorsSuffix";
+    const char *suffix =
+        cfg ? wkim_config_get(cfg, key) : wk_config_keys[wk_config_find(key, NULL)].def;
+
+    return !*suffix || !wk_slice_ends_with(r->from_uid, wk_str(suffix));
+}
+
 static int export_message(void *arg, uint64_t seq, wkim_slice record)
 {
     struct exporting *e = arg;
@@ -83,6 +100,9 @@ static int export_message(void *arg, uint64_t seq, wkim_slice record)
         e->log.after_seq = seq;
         return WKIM_OK;
     }
+    /* The record stays for the rows that name its number, and the importing node deletes it. */
+    if (export_has_expired(e, &r))
+        r.payload = WK_LIT("");
     const struct wk_item item = {
         .kind = WK_ITEM_MESSAGE, .channel_type = r.channel_type, .channel_id = r.channel_id,
         .seq = seq, .message_id = r.message_id, .from_uid = r.from_uid, .flags = r.flags,
@@ -283,12 +303,32 @@ static int export_user_row(void *arg, const struct wk_browse_row *at)
     return export_put(arg, &item);
 }
 
+/* 1 if the row is streamed text of an expired message, 0, or an error. */
+static int export_stream_has_expired(struct exporting *e, wkim_slice row_key)
+{
+    struct im_lane_key k;
+    struct wk_record r;
+
+    if (im_lane_key_decode(&k, row_key) != WKIM_OK || !im_stream_name_seq(k.stream))
+        return 0;
+    wk_buf_clear(&e->bytes);
+    const int rc =
+        wk_message_get(e->store, e->slot, &k.key, im_stream_name_seq(k.stream), &e->bytes);
+
+    if (rc != WKIM_OK)
+        return rc == WKIM_ENOTFOUND ? 0 : rc;
+    return wk_record_decode(&r, wk_buf_slice(&e->bytes)) == WKIM_OK && export_has_expired(e, &r);
+}
+
 static int export_event_row(void *arg, const struct wk_browse_row *at)
 {
     struct exporting *e = arg;
     struct wk_cursor c = wk_cursor(at->key);
     struct wk_browse_row k = { .table = 0 };
+    const int expired = export_stream_has_expired(e, at->key);
 
+    if (expired)
+        return expired < 0 ? expired : WKIM_OK;
     im_channel_key_decode(&c, &k.channel);
     struct wk_item item =
         export_item(at->table == IM_TABLE_LANE ? WK_ITEM_EVENT_STATE : WK_ITEM_EVENT_DELTA, &k);
@@ -547,6 +587,7 @@ static int export_slots(struct exporting *e, const struct wk_data_rows *d)
     int rc = WKIM_OK;
 
     e->store = d->store;
+    e->now_ms = wk_wall_ms();
     for (uint32_t i = 0; rc == WKIM_OK && i < steps; i++) {
         e->slot = i % d->slots;
         if (d->here[e->slot])

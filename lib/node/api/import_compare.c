@@ -96,7 +96,8 @@ int import_limits_cut(const struct wkim_node *n, const struct wk_item *item)
 
     if (rc == WKIM_OK || rc == WKIM_ENOTFOUND)
         rc = import_stored_last(n, item, &last);
-    const bool same = r.keep.set == item->keep_set && r.keep.age_s == item->keep_age_s &&
+    const bool same = !((r.keep.set ^ item->keep_set) & ~WK_KEEP_AWAKE) &&
+                      r.keep.age_s == item->keep_age_s &&
                       r.keep.messages == item->keep_messages && r.keep.bytes == item->keep_bytes;
     return rc != WKIM_OK ? rc : item->keep_set && !same && (last || r.keep.set);
 }

@@ -207,6 +207,8 @@ static int import_message_again(struct importing *i, const struct wk_item *item,
     emptied.payload = wk_slice(NULL, 0);
     if (stored == IMPORT_OTHER && expired && import_compare(i->node, &emptied) == IMPORT_SAME)
         stored = IMPORT_ABSENT; /* an earlier pass left its content out */
+    if (stored == IMPORT_OTHER && expired && !item->payload.n)
+        stored = IMPORT_ABSENT; /* the export has left it out */
     i->counts.present += stored == IMPORT_SAME;
     i->counts.expired += stored == IMPORT_ABSENT && expired;
     if (stored == IMPORT_ABSENT && i->only_adds) /* nothing shows that it is the same chat */

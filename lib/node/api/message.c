@@ -1,7 +1,9 @@
 #include "node/api/target.h"
+#include "base/level.h"
 #include "base/limits.h"
 #include "im/answer.h"
 #include "im/history_requests.h"
+#include "im/internal.h"
 #include "im/refusal.h"
 #include "im/repeat.h"
 #include "node/admit.h"
@@ -469,13 +471,15 @@ int wkim_limits_set(wkim_node *n, wkim_slice login_uid, wkim_slice channel_id, u
         rc = wk_api_target(&t, n, channel_type, channel_id, login_uid);
     if (rc != WKIM_OK)
         return rc;
-    const struct im_limits limits = { .key = t.key,
-                                      .set = message_is_set(l.max_age_s, WK_KEEP_AGE) |
-                                             message_is_set(l.max_messages, WK_KEEP_MESSAGES) |
-                                             message_is_set(l.max_bytes, WK_KEEP_BYTES),
-                                      .age_s = l.max_age_s > 0 ? (uint64_t)l.max_age_s : 0,
-                                      .messages = l.max_messages > 0 ? (uint64_t)l.max_messages : 0,
-                                      .bytes = l.max_bytes > 0 ? (uint64_t)l.max_bytes : 0 };
+    struct im_limits limits = { .key = t.key,
+                                .set = message_is_set(l.max_age_s, WK_KEEP_AGE) |
+                                       message_is_set(l.max_messages, WK_KEEP_MESSAGES) |
+                                       message_is_set(l.max_bytes, WK_KEEP_BYTES),
+                                .age_s = l.max_age_s > 0 ? (uint64_t)l.max_age_s : 0,
+                                .messages = l.max_messages > 0 ? (uint64_t)l.max_messages : 0,
+                                .bytes = l.max_bytes > 0 ? (uint64_t)l.max_bytes : 0 };
+    if (limits.set && wkim_node_level(n) >= WK_LEVEL_9 && im_deletion_of(&n->im->opt).retention.on)
+        limits.set |= WK_KEEP_AWAKE;
     im_limits_encode(&t.request, &limits);
     return wk_api_target_send(&t, IM_LIMITS_SET, WK_REPLY_NONE, NULL, q, tag);
 }

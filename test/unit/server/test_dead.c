@@ -438,13 +438,13 @@ static void old_letters_expire_and_their_ids_are_not_reused(void **state)
     for (uint64_t now = 1000; now < 1200; now++) {
         assert_int_equal(wk_dead_add(d, &r, now), WKIM_OK);
         wk_dead_expire(d, now, 80);
-        assert_in_range(d->stats.letters, now < 1080 ? now - 999 : 81, 92);
+        assert_in_range(d->stats.letters, now < 1078 ? now - 999 : 78, 82);
     }
     wk_dead_close(d);
     d = open_dead(1 << 20);
-    wk_dead_expire(d, 1279, 80);
+    wk_dead_expire(d, 1277, 80);
     assert_int_equal(wk_dead_get(d, 200, &item, NULL), WKIM_OK);
-    wk_dead_expire(d, 1280, 80);
+    wk_dead_expire(d, 1278, 80);
     wk_dead_close(d);
     d = open_dead(1 << 20);
     assert_int_equal(d->stats.bytes, 0);

@@ -315,6 +315,31 @@ static void time_alone_rewrites_only_what_was_deleted(void **state)
     assert_whole(f);
 }
 
+static void a_replaced_row_leaves_in_time_too(void **state)
+{
+    struct fixture *f = begin(state, 1000 * MB);
+
+    live(f, 24, 0);
+    assert_int_equal(wk_store_compact(f->store, NULL, NULL), WKIM_OK);
+    reopen(f, 30 * DAY_S);
+    const struct wk_channel_key key = key_of(7);
+
+    wk_message_put(f->txn, 1, &key, 1, WK_LIT("recalled"));
+    settle(f);
+    assert_true(tables_hold(7, 1));
+    ahead_s = 31 * DAY_S;
+    reopen(f, 30 * DAY_S);
+    settle(f);
+    assert_false(tables_hold(7, 1));
+
+    /* Tables that hide nothing are left alone. */
+    written_bytes = 0;
+    ahead_s = 100 * DAY_S;
+    reopen(f, 30 * DAY_S);
+    settle(f);
+    assert_in_range(written_bytes, 0, used_bytes() / 20);
+}
+
 static void a_scrub_takes_little_room_and_says_when_there_is_none(void **state)
 {
     struct fixture *f = begin(state, 1000 * MB);
@@ -385,6 +410,7 @@ int main(void)
         DISK(deleting_frees_a_flushed_table_that_is_larger_than_the_free_space),
         DISK(dead_space_counts_in_bytes_and_not_in_rows),
         DISK(time_alone_rewrites_only_what_was_deleted),
+        DISK(a_replaced_row_leaves_in_time_too),
         DISK(a_range_deletion_frees_its_rows),
     };
     const struct CMUnitTest long_tests[] = {

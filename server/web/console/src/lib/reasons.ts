@@ -106,6 +106,7 @@ const CHINESE: Record<string, ((reason: Reason) => string) | undefined> = {
   node_starting: (r) => `节点 ${r.node} 刚刚启动，正在联系其他节点`,
   retention_differs: (r) => `各节点的 ${r.subject} 不同，目前采用保留数据最多的值`,
   retention_paused: () => '有节点的保留设置未知，数据清理已暂停',
+  limits_asleep: (r) => `节点 ${r.node} 上有 ${r.n ?? 0} 个频道的保留限制处于休眠状态，不会删除消息`,
   node_silent: (r) => `节点 ${r.node} 没有响应`,
   node_replaced: (r) => `节点 ${r.node} 长时间没有响应，其他节点正在接替它的副本`,
   node_leaving: (r) => `节点 ${r.node} 正在迁出：还有 ${r.n ?? 0} 个副本要迁走`,

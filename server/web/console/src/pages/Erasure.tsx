@@ -57,8 +57,8 @@ function Scrubbing({ erasedMs }: { erasedMs: number }): ReactNode {
     <Card
       title={t('Deleted data on disk', '磁盘上的已删除数据')}
       hint={t(
-        'Deleted bytes stay in logs and tables until those are rewritten.',
-        '已删除的数据会留在日志和数据表中，直到它们被重写。',
+        'Deleted bytes stay in logs and tables until those are rewritten, within 30 days by default.',
+        '已删除的数据会留在日志和数据表中，直到它们被重写，默认不超过 30 天。',
       )}
       actions={
         <Action

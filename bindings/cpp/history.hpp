@@ -11,7 +11,7 @@ struct Selection {
     std::vector<uint64_t> seqs{};
     std::vector<int64_t> ids{};
     std::vector<std::string> client_msg_nos{};
-    bool oldest = false; // of a repeated client_msg_no; otherwise the newest
+    bool oldest = false;           // of a repeated client_msg_no; otherwise the newest
     std::optional<bool> enforce{}; // false: with the back-end's rights, although a user is named
 };
 

@@ -214,11 +214,11 @@ class Docs(srv.Running, unittest.TestCase):
     def test_not_found_with_status_200_fits_the_schema(self):
         self.server = self.serve({"mode": "debug"})
         spec, missing = self.ok("GET", "/docs/openapi.json"), []
-        self.ok("POST", "/channel", {**GROUP, "subscribers": ["alice", "bob"]})
         for path, method, op in operations(spec):
             if '{"status":404}' in op["description"]:
                 _, query, body = request(path, op)
-                answer = self.ok(method, path + "?" + urllib.parse.urlencode(query), body)
+                answer = self.ok(method, path + "?" + urllib.parse.urlencode({**query, "enforce": "false"}),
+                                 body and {**body, "enforce": False})
                 schema = op["responses"]["200"]["content"]["application/json"]["schema"]
                 self.assertEqual(differences(spec, schema, answer), [], path)
                 missing.append(answer)

@@ -150,8 +150,8 @@ class Protocol(unittest.TestCase):
                 ("/message/sync", {"uid": "hp1", "last_message_seq": "x", "channel_id": 1}),
                 ("/message/syncack", {"uid": "hp1", "last_message_seq": 1, "limit": "x", "message_seq": "x"}),
                 ("/conversation/channels", {"uid": "hp1", "channel_id": 1, "unread": "x"}),
-                ("/conversations/clearUnread", {**channel, "uid": "hp1", "unread": "x"}),
-                ("/conversations/setUnread", {**channel, "uid": "hp1", "message_seq": "x"}),
+                ("/conversations/clearUnread", {"enforce": False, **channel, "uid": "hp1", "unread": "x"}),
+                ("/conversations/setUnread", {"enforce": False, **channel, "uid": "hp1", "message_seq": "x"}),
                 ("/conversations/delete", {**channel, "uid": "hp1", "message_seq": "x", "unread": []})):
             status, _, answer = call("POST", path, {**body, **odd})
             self.assertEqual(status, 200, (path, answer))

@@ -3,11 +3,11 @@ from __future__ import annotations
 
 import ctypes
 import json
-from typing import Any, Callable, Sequence, TypeVar
+from typing import Any, Callable, Optional, Sequence, TypeVar
 
 from . import _abi
 from ._abi import ChannelType, Page, Slice
-from ._library import LIB, fit, put
+from ._library import LIB, Error, fit, put
 from ._native import Native
 
 E = TypeVar("E")

@@ -55,8 +55,7 @@ int wk_reactions_fetch(struct wk_reactions *x, struct wk_http_call *c,
 
     if (!x->reply) /* a view brings those of its own messages */
         x->counts = wkim_reply_updates(page);
-    if (x->counts || x->reply || count == 0 ||
-        !(wk_include_bits(include) & WKIM_INCLUDE_REACTIONS))
+    if (x->counts || x->reply || count == 0 || !(wk_include_bits(include) & WKIM_INCLUDE_REACTIONS))
         return 0;
     x->call.req = r;
     const int rc = wk_reaction_counts_of_page(wk_req_node(r), login_uid, channel_id, channel_type,

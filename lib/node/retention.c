@@ -508,6 +508,13 @@ void wk_retention_apply(void *node, struct im_deletion *d)
                                         .max_bytes = a.most[FEED_BYTES].value };
 }
 
+bool wk_retention_is_on(const wkim_node *n)
+{
+    if (!n->retention)
+        return wkim_config_int(n->cfg, keys[NOT_OFF].name);
+    return retention_agreed(n->retention).most[NOT_OFF].value;
+}
+
 uint64_t wk_retention_forget_ms(const wkim_node *n)
 {
     struct im_deletion d = { .retention.forget_ms =

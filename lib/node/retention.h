@@ -18,6 +18,8 @@ void wk_retention_free(wkim_node *n);
 bool wk_retention_is_asked_for(const wkim_config *cfg);
 /* For im_options.on_deletion: replaces this node's limits in *d by the cluster's. */
 void wk_retention_apply(void *node, struct im_deletion *d);
+/* The same for retention.on alone. */
+bool wk_retention_is_on(const wkim_node *n);
 /* The same for retention.forgetAfter alone; 0: nothing may be forgotten now. */
 uint64_t wk_retention_forget_ms(const wkim_node *n);
 /* The same for files.deleteAfter.  WKIM_EAGAIN, with 0: a member's settings are unknown. */

@@ -30,10 +30,22 @@ static const struct wk_row_channel channel_rows[] = {
       .members_version = 4, .n_subscribers = 5, .n_allow = 6, .n_deny = 7, .created_ms = 8,
       .updated_ms = UINT64_MAX, .holed_to = 400, .sized_to = 500, .sized_bytes = 60000,
       .keep = { .set = WK_KEEP_AGE | WK_KEEP_BYTES, .age_s = 86400, .bytes = 70000 } },
+    { .history = 1, .renewed = true },
+    { .history = 1, .has_roles = true },
+    { .history = 1, .folded_revision = 300, .has_sleepers = true },
+    { .history = 1, .send_bans_lifted = 300, .send_ban_direct = true },
+    { .history = 1, .open = true, .slow_mode_s = 0x01000001 },
+    { .history = 1, .hidden_to = { 300, 2 } },
 };
 static const char *const channel_bytes[] = {
     "0121e807ad020405060708ffffffffffffffffff01",
     "0221e807ad020405060708ffffffffffffffffff01c8019003f403e0d4030580a30500f0a204",
+    "0300000000000000000000000000000000000101",
+    "040000000000000000000000000000000000010001",
+    "050000000000000000000000000000000000010000ac0201",
+    "0600000000000000000000000000000000000100000000ac0201",
+    "070000000000000000000000000000000000010000000000000101000001",
+    "080000000000000000000000000000000000010000000000000000000000ac0202",
 };
 
 static void put_channel(struct wk_txn *t, const void *row)

@@ -45,7 +45,6 @@ static const struct change {
       "release's first start" },
     { "retention.on", "false", NULL,
       "expired messages are deleted, and a channel's limits apply once they are set again" },
-    { "files.deleteAfter", "0", NULL, "a file in files.dir is deleted after its last message" },
     { NULL, NULL, NULL, NULL }
 };
 
@@ -89,11 +88,6 @@ bool wk_changes_default_is_new(const wkim_config *c, const char *key)
     return row->key && changes_row_is_new(c, row);
 }
 
-static bool changes_concerns(const wkim_config *c, const struct change *row)
-{
-    return strcmp(row->key, "files.deleteAfter") != 0 || *wkim_config_get(c, "files.dir");
-}
-
 static const char *changes_shown(const char *value)
 {
     return *value ? value : "[]";
@@ -111,7 +105,7 @@ void wk_changes_report(const wkim_config *c, wkim_config_report_fn report, void 
                     "upgrade: a node without data does not start until the cluster has a "
                     "cluster.joinToken, or it has cluster.joinTokenOptional: true");
     for (const struct change *row = changes; row->key; row++)
-        if (changes_row_is_new(c, row) && changes_concerns(c, row))
+        if (changes_row_is_new(c, row))
             changes_say(report, user, "upgrade: %s is not set, and is now %s instead of %s: %s",
                         row->key, changes_shown(wkim_config_get(c, row->key)),
                         changes_shown(row->old), row->effect);
@@ -144,7 +138,7 @@ void wk_changes_report_old_values(const wkim_config *c, wkim_config_report_fn re
         const bool is_spelt_out =
             e->source == WKIM_SOURCE_FILE && e->text && strcmp(e->text, row->old) == 0;
 
-        if (is_spelt_out && changes_concerns(c, row) && !changes_dialect_agrees(c, row))
+        if (is_spelt_out && !changes_dialect_agrees(c, row))
             changes_say(report, user,
                         "upgrade: %s: %s is the former default, which the wk.yaml of 0.9.0 spelt "
                         "out. Unless you chose it, remove that line to get %s: %s [%.100s]",

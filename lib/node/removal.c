@@ -1,7 +1,5 @@
 #include "node/removal.h"
 
-#include <stdbool.h>
-
 #define HOUR_S UINT64_C(3600)
 #define DAY_S (24 * HOUR_S)
 #define DEADLINE_S (30 * DAY_S)
@@ -27,14 +25,4 @@ struct wk_removal wk_removal_of(const wkim_config *c)
         .tables_s = wait_s,
         .index_s = removal_at_most(removal_at_most(INDEX_S, wait_s), forget_s),
     };
-}
-
-uint64_t wk_removal_files_ms(const wkim_config *c)
-{
-    const bool has_folder =
-        *wkim_config_get(c, "files.dir") && !*wkim_config_get(c, "files.s3.publicUrl");
-
-    if (!has_folder && !wkim_config_is_set(c, "files.deleteAfter"))
-        return 0;
-    return (uint64_t)wkim_config_int(c, "files.deleteAfter");
 }

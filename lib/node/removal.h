@@ -15,11 +15,7 @@ struct wk_removal {
 };
 struct wk_removal wk_removal_of(const wkim_config *c);
 
-/* After the first start on older data, expiry and files.deleteAfter leave alone for this long what
- * the earlier release would have kept. */
+/* After the first start on older data, expiry leaves alone for this long what the earlier release
+ * would have kept. */
 #define WK_REMOVAL_GRACE_MS (7 * UINT64_C(86400000))
-
-/* files.deleteAfter as it applies.  Its default is for files.dir alone, because the access key of a
- * bucket may not be allowed to delete. */
-uint64_t wk_removal_files_ms(const wkim_config *c);
 #endif

@@ -49,7 +49,6 @@ enum key {
     FORGET_FROM, /* a Unix time and no setting; 0.9.0 ends before this one */
     NOT_OFF,     /* retention.on, which is true by default */
     FIRST_START, /* a Unix time, see config/first_start.h */
-    FILES_FROM,  /* a Unix time */
     KEYS
 };
 enum unit { SWITCH, MILLISECONDS, NUMBER };
@@ -75,7 +74,6 @@ static const struct {
     [FORGET_FROM] = { NULL, NUMBER, HIGHEST, KEYS },
     [NOT_OFF] = { "retention.on", SWITCH, LOWEST, KEYS },
     [FIRST_START] = { NULL, NUMBER, HIGHEST, KEYS },
-    [FILES_FROM] = { NULL, NUMBER, HIGHEST, KEYS },
 };
 
 struct entry {
@@ -468,13 +466,6 @@ static uint64_t retention_expired_from_ms(const wkim_node *n, bool asked_for, ui
     return !asked_for && in_grace ? first_ms : 0;
 }
 
-static uint64_t retention_files_from_ms(const wkim_node *n)
-{
-    const bool is_new = n->first_start_ms && !wkim_config_is_set(n->cfg, keys[FILES].name);
-
-    return is_new ? n->first_start_ms + WK_REMOVAL_GRACE_MS : 0;
-}
-
 bool wk_retention_is_asked_for(const wkim_config *cfg)
 {
     return wkim_config_is_set(cfg, keys[ON].name) && wkim_config_int(cfg, keys[ON].name);
@@ -528,12 +519,12 @@ uint64_t wk_retention_forget_ms(const wkim_node *n)
 
 int wk_retention_file_ms(const wkim_node *n, uint64_t *ms)
 {
-    *ms = retention_after_ms(n, wk_removal_files_ms(n->cfg), retention_files_from_ms(n));
+    *ms = (uint64_t)wkim_config_int(n->cfg, keys[FILES].name);
     if (!n->retention || !*ms)
         return WKIM_OK;
     const struct agreement a = retention_agreed(n->retention);
 
-    *ms = a.awaited ? 0 : retention_after_ms(n, a.most[FILES].value, a.most[FILES_FROM].value);
+    *ms = a.awaited ? 0 : a.most[FILES].value;
     return a.awaited ? WKIM_EAGAIN : WKIM_OK;
 }
 
@@ -640,10 +631,9 @@ int wk_retention_start(wkim_node *n, wk_retention_updated_fn updated, wkim_error
         own->values[k] = (uint64_t)wkim_config_int(n->cfg, keys[k].name);
     own->values[NOT_OFF] = own->values[ON];
     own->values[ON] = wk_retention_is_asked_for(n->cfg);
-    own->values[FILES] = wk_removal_files_ms(n->cfg);
+    own->values[FILES] = (uint64_t)wkim_config_int(n->cfg, keys[FILES].name);
     own->values[FORGET_FROM] = n->forget_from_ms;
     own->values[FIRST_START] = n->first_start_ms;
-    own->values[FILES_FROM] = retention_files_from_ms(n);
     own->values[FEED] |= (uint64_t)wkim_config_int(n->cfg, "search.on");
     retention_load(r);
     retention_update(r, &m, r->started_ms);

@@ -1,4 +1,4 @@
-"""Under the default settings, removed text has left every file of every node after 30 days, whatever removed it."""
+"""Under the settings of `init`, removed text has left every file of every node after 30 days, whatever removed it."""
 import json
 import pathlib
 import re
@@ -43,7 +43,7 @@ class Deadline(three.Running, unittest.TestCase):
             "webhook": {"httpAddr": hook.url, "msgNotifyEventRetryMaxCount": 1, "focusEvents": ["msg.notify"]},
             "managerToken": "manager"}, start=False, token="manager")
         for node in self.cluster.nodes:
-            f.configure(node, {"files": {"dir": str(self.out / "files")}})
+            f.configure(node, {"files": {"dir": str(self.out / "files"), "deleteAfter": "7d"}})
             open_port(node)
         self.clocks = [f.faults(node) for node in self.cluster.nodes]
         self.cluster.start().settle()

@@ -369,8 +369,8 @@ static void command_heads_done(struct wk_scatter *heads)
     command_continue(v);
 }
 
-/* A temporary channel is made for the receivers of its commands, so its row is the permission.  So is
- * a row that the back-end has bound, which is marked as activated. */
+/* A temporary channel is made for the receivers of its commands, so its row is the permission.  So
+ * is a row that the back-end has bound, which is marked as activated. */
 static bool command_needs_access(const struct im_conv_item *it)
 {
     return it->type != WKIM_CHANNEL_TEMP && it->type != WKIM_CHANNEL_PERSON &&

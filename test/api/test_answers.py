@@ -98,7 +98,7 @@ class Answers(srv.Running, unittest.TestCase):
             self.assertEqual(server.call("GET", "/connz?limit=1&" + query)[1]["connections"][0]["uid"], uid)
 
     def test_an_id_of_blanks_is_an_id_where_version_2_takes_it(self):
-        server = self.serve()
+        server = self.serve({"compat": ["wukongim2"]})
         one = {"channel_id": " ", "channel_type": 2}
         for path in ("blacklist_add", "blacklist_remove", "whitelist_add", "whitelist_remove"):
             self.assertEqual(server.post("/channel/" + path, {**one, "uids": ["ann"]}), (200, {"status": 200}), path)

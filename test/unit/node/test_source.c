@@ -29,6 +29,9 @@ static void start(const char *timeout, const char *shards)
                                      "",
                                      "clients.systemContent",
                                      "true",
+                                     /* Otherwise each send also asks for the deny list. */
+                                     "compat",
+                                     "wukongim2",
                                      NULL };
 
     memset(&t, 0, sizeof(t));

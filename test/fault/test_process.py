@@ -43,7 +43,7 @@ class Process(srv.Running, unittest.TestCase):
         self.assertEqual(load.missing(server, senders.acked), {})
 
     def test_search_starts_at_the_join_whatever_the_clock_said(self):
-        server = self.serve({**load.OPTIONS, "search": {"on": True}}, start=False)
+        server = self.serve({**load.OPTIONS, "search": {"on": True}, "channel": {"history": "joined"}}, start=False)
         faults = load.Faults(server.root)
         server.environment = faults.environment
         ann = Reader(server.start(), "ann")

@@ -451,6 +451,12 @@ class Members(Base):
         self.assertEqual([m["channel_id"] for m in found], ["g____cmd"])
         self.assertEqual(server.post("/message/sync", {"uid": "eve", "message_seq": 0, "limit": 10})[1], [])
 
+    def test_the_back_end_sends_nothing_while_the_deny_list_is_unknown(self):
+        self.source.group("g", ["ann", "bob"])
+        self.source.say(("getBlacklist", "g"), 500)
+        status, answer = self.api_send(self.node(), "g", wait=1)
+        self.assertEqual((status, answer.get("reason")), (503, SYSTEM_ERROR))
+
     def test_events_and_other_types_reach_members_of_the_source(self):
         self.source.say(("getSubscribers", "news", 6), ["bob"])
         self.source.group("g", ["ann", "bob"])

@@ -444,8 +444,9 @@ enum wk_call_result im_send_admit(struct im_slot *is, struct wk_call *c,
     if (im_channel_get(is, r.channel_type, channel.base, &ch) != WKIM_OK)
         return message_refuse(c, IM_REFUSED_CHANNEL_UNREADABLE, r.message_id);
     enum im_refusal why = message_permit(is, ch, &channel, &r, h.bits & IM_SEND_API, known);
-    if (why == IM_PERMITTED && known && known->failed & 1u << IM_SOURCE_SUBSCRIBERS)
-        why = IM_REFUSED_SOURCE_SILENT; /* nobody could be told of the message */
+    const unsigned receivers = 1u << IM_SOURCE_SUBSCRIBERS | 1u << IM_SOURCE_DENY;
+    if (why == IM_PERMITTED && known && known->failed & receivers)
+        why = IM_REFUSED_SOURCE_SILENT; /* It is not known who may be told of the message. */
     const struct im_members *told = known ? known->lists[WK_LIST_SUBSCRIBER] : NULL;
     const struct im_pace_send send = { c, r.message_id, im_channel_key(ch),
                                        im_fanout_size(ch, told), quota };

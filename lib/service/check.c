@@ -15,6 +15,7 @@
 #include "config/first_start.h"
 #include "config/load/load.h"
 #include "fulltext/fulltext.h"
+#include "http/auth/accounts.h"
 #include "listen/stream.h"
 #include "node/seeds.h"
 #include "registry/registry.h"
@@ -32,6 +33,9 @@ static void check_modules(const wkim_config *cfg, struct wk_problems *p)
 
     for (size_t i = 0; i < sizeof(checks) / sizeof(checks[0]); i++)
         if (checks[i](cfg) != WKIM_OK)
+            wk_problems_add(p, 1, "config: %s", wkim_last_error()->text);
+    for (enum wk_credential kind = 0; kind < WK_CREDENTIALS; kind++)
+        if (wk_accounts_file_check(cfg, kind) != WKIM_OK)
             wk_problems_add(p, 1, "config: %s", wkim_last_error()->text);
 }
 

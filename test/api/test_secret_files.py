@@ -67,7 +67,7 @@ class SecretFiles(srv.Running, unittest.TestCase):
         node = self.node({})
         data = node.root / "data"
         file, check = data / "given", ("check-config", "-c", node.config)
-        readers = [(data / "admin.password", ("-c", node.config), {}), (data / "jwt.secret", ("-c", node.config), {}),
+        readers = [*((data / name, words, {}) for name in ("admin.password", "jwt.secret") for words in (check, ("-c", node.config))),
                    *((file, (*check, "--set", "clientJwt.audience=chat", "--set", setting), {}) for setting in (
                        f"clientJwt.keys=k:HS256:{file}", f"clientJwt.keys=k:RS256:{file}", f"clientJwt.jwks={file}")),
                    (file, check, {"WK_MANAGERTOKEN_FILE": file}), (file, check, {"WK_AUTH_USERS_FILE": file}),
@@ -106,9 +106,27 @@ class SecretFiles(srv.Running, unittest.TestCase):
                                      ("admin.password", b"c" * 64 + b"\nwrapped\n", "has more than one"),
                                      ("jwt.secret", b"abc", "has fewer")]:
             node = self.node({name: content})
-            status, output = run("-c", node.config)
-            self.assertIn(f"{name} {cause}", output)
-            self.assertEqual((status, (node.root / "data" / name).read_bytes()), (78, content))
+            for words in ["check-config"], []:
+                status, output = run(*words, "-c", node.config)
+                self.assertIn(f"{name} {cause}", output)
+                self.assertEqual((status, (node.root / "data" / name).read_bytes()), (78, content))
+
+    def test_the_check_names_both_console_files_unless_settings_replace_them(self):
+        node = self.node({"jwt.secret": bytes(range(32))})
+        (node.root / "data/admin.password").mkdir()
+        key, users = ("--set", f"jwt.secret={SECRET}"), ("--set", "auth.users=root:Blue-Kettle-2031:*")
+        for flags, named in ((), (True, True)), (key, (False, True)), (users, (True, False)), (key + users, (False, False)):
+            status, output = run("check-config", "-c", node.config, *flags)
+            self.assertEqual(("jwt.secret is not UTF-8" in output, "admin.password: Is a directory" in output), named, output)
+            self.assertEqual(status, 78 if any(named) else 0)
+
+    def test_the_check_generates_no_console_credentials_and_reads_no_pipe(self):
+        node = self.node({"jwt.secret": b""})
+        data = node.root / "data"
+        self.assertEqual(run("check-config", "-c", node.config)[0], 0)
+        self.assertEqual({path.name: path.read_bytes() for path in data.iterdir()}, {"jwt.secret": b""})
+        os.mkfifo(data / "admin.password")
+        self.assertEqual(run("check-config", "-c", node.config)[0], 0)
 
     def test_hash_password(self):
         for typed, cause in (SECRET.encode("utf-16"), "UTF-16"), (SECRET.encode("utf-16-le"), "UTF-16"), (b"x" * 2000, "1023"):

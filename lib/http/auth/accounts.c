@@ -203,6 +203,28 @@ static int account_find_secret(struct wk_accounts *a, const wkim_config *cfg,
     return *out ? WKIM_OK : WKIM_ENOMEM;
 }
 
+int wk_accounts_file_check(const wkim_config *cfg, enum wk_credential kind)
+{
+    const bool configured = kind == WK_CREDENTIAL_PASSWORD
+                                ? wkim_config_list(cfg, "auth.users", 0, NULL) != 0
+                                : *wkim_config_get(cfg, "jwt.secret") != '\0';
+    struct wk_accounts scratch = {0};
+    char path[PATH_BYTES], *secret = NULL;
+    struct stat st;
+
+    /* A pipe can be read only once, which is left to the start. */
+    if (configured || !account_path(cfg, kind, path) ||
+        (stat(path, &st) == 0 && S_ISFIFO(st.st_mode)))
+        return WKIM_OK;
+    const int rc = account_read_secret(&scratch, path, kind, &secret);
+
+    wk_free(scratch.too_long[kind]);
+    wk_free(secret);
+    if (rc == WKIM_ENOMEM)
+        return wk_refuse(rc, "out of memory");
+    return rc == WKIM_ENOTFOUND ? WKIM_OK : rc;
+}
+
 /* So that the console can be opened with nothing configured. */
 static int account_add_default(struct wk_accounts *a, const wkim_config *cfg)
 {

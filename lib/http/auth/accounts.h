@@ -26,6 +26,8 @@ void wk_accounts_share(struct wk_accounts *a, struct wk_keyring *keyring);
 /* The file of a generated credential in rootDir. */
 int wk_accounts_file_exists(const wkim_config *cfg, enum wk_credential kind);
 void wk_accounts_file_write(const wkim_config *cfg, enum wk_credential kind, const char *text);
+/* Fails as wk_accounts_new would for that file, but creates and changes nothing. */
+int wk_accounts_file_check(const wkim_config *cfg, enum wk_credential kind);
 /* 1: the name is that of the built-in guest, whose password is public. */
 int wk_accounts_is_guest(const struct wk_accounts *a, wkim_slice name);
 

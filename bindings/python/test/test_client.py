@@ -5,6 +5,7 @@ import json
 import os
 import pathlib
 import queue
+import select
 import subprocess
 import sys
 import threading
@@ -54,6 +55,23 @@ class Clients(Served):
         service.send("bot", "好", from_uid="ann")
         self.assertRegex(bot.communicate(timeout=LIMIT)[0], "EDENIED: .*NOT_ALLOW_SEND False\n.*none.so.*only wkim.client")
         self.assertEqual([m.text for m in service.history("bot", login_uid="ann")], ["好", "好好"])
+
+    def test_the_bot_of_the_manual_outlives_a_refused_answer(self):
+        service = self.serve({"tokenAuthOn": True, **WITH_API})
+        service.token_set("robot", "secret")
+        service.token_set("ann", "t")
+        service.people.block(["robot"], login_uid="ben")
+        page = pathlib.Path(TESTS, "../docs/features/client.md").read_text(encoding="utf-8")
+        program = page.split("```python\n")[1].split("```")[0].replace("ws://127.0.0.1:5200", service.address("wsAddr"))
+        bot = self.enter(subprocess.Popen([sys.executable, "-c", program], stderr=subprocess.PIPE, text=True))
+        self.addCleanup(bot.kill)
+        ann = self.enter(SyncClient(service.address("wsAddr"), "ann", token="t"))
+        srv.wait_for(lambda: service.online(["robot"]), LIMIT)
+        service.send("robot", "one", from_uid="ben")
+        self.assertTrue(select.select([bot.stderr], [], [], LIMIT)[0])
+        self.assertRegex(bot.stderr.readline(), "no answer to ben: .*IN_DENYLIST")
+        ann.send("robot", "two")
+        self.assertEqual(ann.receive(LIMIT).text, "You said: two")
 
     def test_a_client_outlives_its_token(self):
         service, tokens = self.serve({"tokenAuthOn": True, "clientApi.addr": "127.0.0.1:0"}), []

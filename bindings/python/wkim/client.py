@@ -99,7 +99,10 @@ class Client:
 
         async with Client("ws://127.0.0.1:5200", "robot", token="secret") as robot:
             async for message in robot:
-                await robot.reply(message, "You said: " + message.text)
+                try:
+                    await robot.reply(message, "You said: " + message.text)
+                except wkim.Error as error:  # the user has blocked the robot, or there is an outage
+                    logging.warning("no answer to %s: %s", message.from_uid, error)
 
     After a lost connection it tries the urls in turn and repeats unanswered sends.  A kick or a refused login ends it.
     token may be a function, which is called for each login.  on_connect runs after each login, and on_event gets the

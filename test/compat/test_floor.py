@@ -64,7 +64,7 @@ class FromLevel7(Floor):
     def test_the_verdict_asks_for_the_upgrade_until_it_is_done(self) -> None:
         def notices() -> list[dict[str, str]]:
             health = node.call("GET", "/cluster/health")[1]
-            return [reason for reason in health["reasons"] if reason["key"] == "upgrade_needed"]
+            return [reason for reason in health["reasons"] if reason["key"] == "upgrade_available"]
 
         node = self.killed().start(60)
         (notice,) = notices()

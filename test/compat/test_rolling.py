@@ -89,6 +89,15 @@ class Rolling(Clusters):
         fragile = self.cluster(*[self.old.server] * 3, options={"cluster": {"slotCount": 6, "slotReplicaCount": 1}})
         says(fragile.nodes[0], 1, "slots would have no majority without it")
 
+    def test_the_old_program_leads_through_a_rollback(self):
+        cluster = self.cluster(*[self.old.server] * 3)
+        for program in NEW, self.old.server:
+            for node in cluster.nodes:
+                srv.eventually(lambda node=node: command(self.old.server, node, "status", "--ok-to-stop"), 60)
+                start(program, node)
+                for other in cluster.nodes:
+                    srv.eventually(lambda one=other: self.assertIn("verdict: healthy", command(self.old.server, one, "status")), 60)
+
     @with_a_new_level
     def test_upgrade_names_the_member_that_prevents_it(self):
         cluster = self.cluster(NEW, self.old.server, NEW)

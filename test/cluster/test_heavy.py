@@ -18,7 +18,7 @@ class Heavy(three.Running, unittest.TestCase):
         srv.eventually(lambda: self.assertEqual(self.nodes[0].post("/message/send", body)[0], 200), 60)
 
     def read(self, path, **body):
-        answers = [node.post(path, body, 60 * srv.PATIENCE) for node in self.nodes]
+        answers = [node.post(path, body | {"enforce": False}, 60 * srv.PATIENCE) for node in self.nodes]
         self.assertEqual([status for status, _ in answers], [200] * 3, path)
         self.assertTrue(answers[0] == answers[1] == answers[2], path)
         return answers[0][1]

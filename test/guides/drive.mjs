@@ -356,7 +356,7 @@ async function assistant(open) {
 async function storedIn(channel_id) {
   const token = /^managerToken: (.*)$/m.exec(readFileSync('desk.yaml', 'utf8'))[1];
   const response = await fetch('http://127.0.0.1:5001/channel/messagesync',
-    { method: 'POST', headers: { token }, body: JSON.stringify({ login_uid: 'ben', channel_id, channel_type: 2, limit: 10 }) });
+    { method: 'POST', headers: { token }, body: JSON.stringify({ login_uid: 'ben', enforce: false, channel_id, channel_type: 2, limit: 10 }) });
   assert.equal(response.status, 200);
   return (await response.json()).messages.length;
 }

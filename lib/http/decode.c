@@ -515,6 +515,43 @@ int wk_decode_ahead(struct wk_req *r, void (*then)(struct wk_req *r))
     return 1;
 }
 
+/* Whether the text has the name, in any case.  It searches for the name's underscore. */
+static bool decode_mentions(const struct wk_bytes *body, const char *name)
+{
+    const size_t n = strlen(name), before = strcspn(name, "_");
+
+    for (size_t at = 0; at + n <= body->n; at++) {
+        const char *mark = memchr(body->p + at + before, '_', body->n - n - at + 1);
+
+        if (!mark)
+            break;
+        at = (size_t)(mark - body->p) - before;
+        if (strncasecmp(body->p + at, name, n) == 0)
+            return true;
+    }
+    return false;
+}
+
+int wk_decode_peek(struct wk_req *r, const char *name, const json_t **out)
+{
+    const char *key;
+    json_t *v;
+
+    *out = NULL;
+    if (!r->parse && !r->root && decode_mentions(&r->body, name)) {
+        if (!(r->parse = wk_req_alloc(r, sizeof(*r->parse))))
+            return WKIM_ENOMEM;
+        r->parse->r = r;
+        decode_parse_body(r->parse);
+    }
+    json_object_foreach(r->root, key, v)
+    {
+        if (!json_is_null(v) && strcasecmp(key, name) == 0)
+            *out = v;
+    }
+    return r->parse && !r->root ? r->parse->failed : WKIM_OK;
+}
+
 static int decode_load(struct decoding *d)
 {
     struct wk_req *r = d->r;

@@ -89,6 +89,9 @@ int wk_decode_ahead(struct wk_req *r, void (*then)(struct wk_req *r));
 /* Parses the body into the object r->root, which may be changed before wk_decode_object reads it.
  * WKIM_OK, or the request has been answered. */
 int wk_decode_root(struct wk_req *r);
+/* Finds the body's member with this name, which has an underscore; NULL if it is absent or null.
+ * WKIM_OK, or why memory was refused.  It answers nothing, and leaves the body to the handler. */
+int wk_decode_peek(struct wk_req *r, const char *name, const json_t **out);
 /* After wk_decode_root: the body as it came if it had broken Unicode, which was replaced in
  * r->root.  Otherwise it is empty. */
 wkim_slice wk_decode_broken_body(const struct wk_req *r);

@@ -2,6 +2,7 @@
 
 #include "base/mem.h"
 #include "http/answer.h"
+#include "http/api/enforce.h"
 #include "http/auth/auth.h"
 #include "http/auth/origin.h"
 #include "http/client/client.h"
@@ -431,6 +432,12 @@ static int request_wait_for_turn(struct wk_req *r)
     return 1;
 }
 
+static void request_call_handler(struct wk_req *r)
+{
+    if (wk_enforce_applies_user(r))
+        r->route->handler(r);
+}
+
 static void request_run(struct wk_req *r)
 {
     wk_http_thread_hold(r->thread);
@@ -439,8 +446,8 @@ static void request_run(struct wk_req *r)
         return;
     if (wk_req_is_client(r))
         r->thread->http->client_api->handle(r);
-    else if (r->route->decode == WK_DECODE_NONE || !wk_decode_ahead(r, r->route->handler))
-        r->route->handler(r);
+    else if (r->route->decode == WK_DECODE_NONE || !wk_decode_ahead(r, request_call_handler))
+        request_call_handler(r);
 }
 
 void wk_req_resume(struct wk_req *r)

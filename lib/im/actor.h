@@ -1,6 +1,7 @@
 /* The check of the acting user's `ban` and `send_ban`, before a write that others would see.
  * What only protects the user or takes something back does without it: leaving, blocking, privacy,
- * reporting, and recalling their own message.  A connection learns both flags at its login. */
+ * reporting, and recalling their own message, which like a read heeds only `ban` (message/check.h).
+ * A connection learns both flags at its login. */
 #ifndef WK_IM_ACTOR_H
 #define WK_IM_ACTOR_H
 #include "im/im.h"

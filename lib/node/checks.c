@@ -335,6 +335,7 @@ static void checks_write_position(struct checks *x)
     im_update_encode(&receipt, &(struct im_update){ .key = r.key,
                                                     .uid = r.uid,
                                                     .seq = r.seq < r.last_seq ? r.seq : r.last_seq,
+                                                    .checked = 1,
                                                     .blocks_nobody = x->facts.blocks_nobody,
                                                     .now_ms = x->shard->wall_ms });
     x->then = checks_end_position;

@@ -37,7 +37,12 @@ class Chat:
 
     @property
     def address(self) -> Json:
-        return {"login_uid": self.uid, "enforce": False, "channel_id": self.name, "channel_type": self.kind}
+        return {"login_uid": self.uid, "enforce": False, **self.named}
+
+    @property
+    def named(self) -> Json:
+        """For the routes that take no login_uid."""
+        return {"channel_id": self.name, "channel_type": self.kind}
 
 
 @dataclasses.dataclass
@@ -113,7 +118,7 @@ class Traffic:
         self.call("/profile/set", {"uid": uid, "name": uid.title()})
         self.call("/push/register", {"uid": uid, "device_id": "phone", "provider": "fcm", "token": f"token-{uid}"})
         self.call("/user/block", {"login_uid": uid, "uid": uid, "uids": READERS[:1]})
-        self.call("/channel/subscriber_add", {**self.rooms[0].address, "subscribers": [uid]})
+        self.call("/channel/subscriber_add", {**self.rooms[0].named, "subscribers": [uid]})
         created = self.call("/group/create", {"login_uid": FRIENDS[0], "name": f"Week {self.week}", "request_id": uid,
                                               "uids": [*FRIENDS[1:], uid]})
         group = self.groups[self.week] = Chat(FRIENDS[0], created["channel_id"], GROUP)
@@ -151,7 +156,7 @@ class Traffic:
         if week % PERIOD == 0:
             self.call("/group/disband", group.address)
         elif week % PERIOD == 1:
-            self.call("/channel/delete", {**group.address, "purge": 1})
+            self.call("/channel/delete", {**group.named, "purge": 1})
         else:
             for uid in *FRIENDS, f"user{week}":
                 self.call("/group/leave", {**group.address, "login_uid": uid})

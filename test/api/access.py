@@ -23,7 +23,7 @@ STATES = {
     "denied": State(NOTHING, False, False),
     "not on the allow list": State(ALL, False, False),
     "muted": State(ALL, False, False),
-    "banned": State(ALL, False, False),
+    "banned": State(NOTHING, False, False),
     "group muted": State(ALL, False, False),
     "group banned": State(ALL, False, False),
     "group disbanded": State(NOTHING, False, False),

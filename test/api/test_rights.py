@@ -4,6 +4,7 @@ ROWS has every route of the API port that takes a uid, and says what a user gets
 requests have no `enforce`.  A new route that takes a uid fails Coverage until it has a row.
 """
 import json
+import re
 import unittest
 import urllib.parse
 from collections.abc import Iterator
@@ -15,7 +16,7 @@ import wkproto
 from access import SEARCH, Reader, seqs
 from pushed import Pushed, register
 from test_docs import names, operations
-from updates import ROOM, User, b64
+from updates import ROOM, WITH_LOGIN_UID, User, b64
 
 # It is refused, unless the request has `enforce: false`.
 REFUSED = """/channel/messagesync /messages /message /message/eventsync /cluster/message/eventsync /message/update
@@ -46,14 +47,19 @@ NO_ROW = {
 }
 USER_FIELDS = {"uid", "login_uid", "from_uid", "sender_uid"}
 QUICK = {"search": {"on": False}, "storage": {"sync": False}}
-DENIED = 4  # the reason in a SENDACK
+DENIED, BANNED = 4, 19  # reasons in a SENDACK
+# These show no message, and publish nothing.
+DESPITE_A_BAN = {"/message/report", "/group/info", "/profiles"}
+
+
+def fields_of(op: dict[str, Any]) -> set[str]:
+    schema = op.get("requestBody", {}).get("content", {}).get("application/json", {}).get("schema", {})
+    return {place.rpartition(".")[2] for place, _ in names(schema, "")} | {p["name"] for p in op["parameters"]}
 
 
 def routes_with_a_user(spec: dict[str, Any]) -> Iterator[str]:
     for path, method, op in operations(spec):
-        schema = op.get("requestBody", {}).get("content", {}).get("application/json", {}).get("schema", {})
-        fields = {place.rpartition(".")[2] for place, _ in names(schema, "")} | {p["name"] for p in op["parameters"]}
-        if fields & USER_FIELDS and not path.startswith("/manager/"):
+        if fields_of(op) & USER_FIELDS and not path.startswith("/manager/"):
             yield path if method == "POST" else f"{method}:{path}"
 
 
@@ -61,6 +67,42 @@ class Coverage(srv.Running, unittest.TestCase):
     def test_every_route_that_names_a_user_has_a_row_or_a_reason_for_none(self) -> None:
         spec = self.serve({"mode": "debug", "api": {"debug": True}}).call("GET", "/docs/openapi.json")[1]
         self.assertEqual(set(routes_with_a_user(spec)), {*ROWS, *" ".join(NO_ROW.values()).split()}, "see ROWS and NO_ROW")
+
+
+class NoUser(srv.Running, unittest.TestCase):
+    def test_exactly_the_routes_without_login_uid_refuse_it(self) -> None:
+        server = self.serve({"mode": "debug", "api": {"debug": True}, "storage": {"sync": False}})
+        for path, method, op in operations(server.call("GET", "/docs/openapi.json")[1]):
+            is_foreign = path.startswith(("/rpc/", "/plugins/")) and "wk.plugin.search" not in path
+            if is_foreign or not op["security"]:  # A public page has no rights to give.
+                continue
+            takes, url = "login_uid" in fields_of(op), re.sub(r"{\w+}", "1", path)
+            answers = {"query": server.call(method, url + "?login_uid=eve", {} if method == "POST" else None)}
+            if method == "POST":
+                self.assertEqual(bool(WITH_LOGIN_UID.fullmatch(path)), takes, path)
+                answers["body"] = server.post(url, {"login_uid": "eve"})
+            for place, (status, answer) in answers.items():
+                if "no grant" in str(answer):  # The route needs an account of the console.
+                    continue
+                applied = takes and (place == "body") == (method == "POST")
+                self.assertEqual(status == 400 and "takes no login_uid" in str(answer), not applied, (method, path, place, answer))
+
+    def test_it_may_repeat_the_uid_of_a_user_who_acts(self) -> None:
+        server = self.serve(QUICK)
+        for path, user, status in ("/conversation/list", "ann", 200), ("/conversation/list", "eve", 400), ("/user/token", "ann", 400):
+            self.assertEqual(server.post(path, {"uid": "ann", "login_uid": user, "token": "t"})[0], status, (path, user))
+
+    def test_it_changes_nothing_outside_the_dialects(self) -> None:
+        for compat in [], ["wukongim2"], ["wukongim3"]:
+            server = self.serve({**QUICK, "compat": compat})
+            long = {"ignored": "x" * 70000}  # It is parsed on another thread.
+            for uid, more in enumerate(({"login_uid": "eve"}, {"Login_Uid": ""}, {"login_uid": "eve", **long})):
+                status, _ = server.post("/channel/subscriber_add", {**ROOM, "subscribers": [str(uid)], **more})
+                self.assertEqual(status, 200 if compat else 400, compat)
+            for uid, more in ("ann", {"login_uid": None}), ("login_uid", {}):
+                self.assertEqual(server.post("/channel/subscriber_add", {**ROOM, "subscribers": [uid], **more})[0], 200)
+            members = server.call("GET", "/channel/subscribers?" + urllib.parse.urlencode(ROOM))[1]
+            self.assertEqual('"0"' in json.dumps(members), bool(compat))
 
 
 class NamedUser(srv.Running, unittest.TestCase):
@@ -92,7 +134,7 @@ class NamedUser(srv.Running, unittest.TestCase):
         status, answer = self.ask(route, user)
         if client_api.reveals(answer):
             return answer
-        if status == 403 or (status == 400 and answer.get("reason") in (3, DENIED)):
+        if status == 403 or (status == 400 and answer.get("reason") in (3, DENIED, BANNED)):
             return "refused"
         return "left out" if status == 200 else answer
 
@@ -103,6 +145,27 @@ class NamedUser(srv.Running, unittest.TestCase):
             self.assertEqual(self.ask("/conversations/setUnread", user, enforce=False)[0], 200)  # It grants nothing.
             self.assertEqual({route: self.outcome(route, user) for route in ROWS}, ROWS, user)
         self.assertEqual(self.scene.state(), before)
+
+    def test_a_banned_member_gets_and_changes_nothing(self) -> None:
+        self.start()
+        before, member = self.scene.state(), {"channel_id": "member", "channel_type": 1}
+        self.assertEqual(self.server.post("/channel/info", {**member, "ban": 1})[0], 200)
+        expected = {route: "left out" if route in ("/channel/messagesyncbatch", "/conversation/syncMessages", SEARCH) else "refused"
+                    for route in ROWS if route not in DESPITE_A_BAN}
+        self.assertEqual({route: self.outcome(route, "member") for route in expected}, expected)
+        self.assertEqual(self.scene.state(), before)
+        for route in "/channel/messagesync", "/conversation/list", "/conversations/read", "/conversations/unread", "/message/sync":
+            self.assertEqual(self.ask(route, "member", enforce=False)[0], 200, route)
+        self.assertEqual(self.server.post("/channel/info", {**member, "ban": 0})[0], 200)
+        self.assertTrue(client_api.reveals(self.ask("/channel/messagesync", "member")[1]))
+
+    def test_a_ban_is_found_on_the_disk(self) -> None:
+        self.start()
+        self.assertEqual(self.server.post("/channel/info", {"channel_id": "member", "channel_type": 1, "ban": 1})[0], 200)
+        self.assertEqual(self.server.post("/channel/info", {"channel_id": "insider", "channel_type": 1, "send_ban": 1})[0], 200)
+        self.server.stop()
+        self.server.start()
+        self.assertEqual([self.ask("/conversation/list", user)[0] for user in ("member", "insider")], [403, 200])
 
     def test_a_member_changes_no_message_of_another(self) -> None:
         self.start()

@@ -23,14 +23,14 @@ class Safety(People, srv.Running, unittest.TestCase):
 
     def test_a_received_message_stays_reportable(self) -> None:
         self.start()
-        ends = [("/group/remove", {"uids": ["bob"]}), ("/channel/blacklist_add", {"uids": ["bob"]}),
-                ("/group/leave", {"login_uid": "bob"}), ("/group/disband", {}), ("/channel/delete", {}),
-                ("/conversations/delete", {"uid": "bob", "login_uid": "bob"})]
+        ends = [("/group/remove", {"login_uid": "eve", "uids": ["bob"]}), ("/channel/blacklist_add", {"uids": ["bob"]}),
+                ("/group/leave", {"login_uid": "bob"}), ("/group/disband", {"login_uid": "eve"}), ("/channel/delete", {}),
+                ("/conversations/delete", {"uid": "bob"})]
         for number, (path, body) in enumerate(ends):
             group = {"channel_id": self.eve.ok("/group/create", uids=["bob"])["channel_id"], "channel_type": 2}
             eve = User(self.server, "eve", **group)
             message = eve.send(path)
-            self.ok(path, **{"login_uid": "eve", **group, **body})
+            self.ok(path, **group, **body)
             self.bob.ok("/message/report", **group, message_id=message)
             self.assertEqual(self.ann.refusal("/message/report", **group, message_id=message), HIDDEN)
             if number < 3:

@@ -225,6 +225,7 @@ class Table(srv.Running, unittest.TestCase):
                 before = self.group_state()
                 status, answer = ports[port](path, body)
                 code = "not_author" if path == "/message/revoke" else "forbidden" if writes and path not in PROTECTIVE else None
+                code = "channel_not_accessible" if (flag, path) == ("ban", "/message/revoke") else code
                 code = "user_banned" if (flag, port) == ("ban", "client") else code
                 self.assertEqual((status, answer.get("code")), (403 if code else 200, code), (flag, port, path, body))
                 if code:

@@ -61,7 +61,7 @@ const CHANGES = {
   },
   'a purged channel': {
     kind: 'TRIMMED', routes: ['API /channel/delete'], viewerReads: true,
-    act: (s) => s.post({ purge: 1 }),
+    act: (s) => s.call(s.route, { ...s.channel, purge: 1 }),
     timeline: '', list: 'none', viewer: '', main: '', thread: '', pins: '',
   },
   'expiry with retention': {

@@ -22,7 +22,7 @@ async function roomOf(id, texts) {
     await server.send('host', id, 9, { type: 1, content }, { wait: 1, ...more });
     ids.push((await server.history('host', id, 9, { start_message_seq: ids.length + 1 })).messages[0].message_idstr);
   };
-  await post('/channel', { open: 1 });
+  await server.post('/channel', { channel_id: id, channel_type: 9, open: 1 });
   for (const content of texts) await say(content);
   return {
     id, post, say,

@@ -61,7 +61,7 @@ export async function forwards({ check, deviceOf, becomes, server, bucket }) {
   await check('a file that cannot be forwarded fails with its cause, and the chat goes on', async () => {
     const cases = [[/no fetch/, RUNS.find(({ bare }) => bare), () => {}],
       [/download with 404/, undefined, ({ url }) => bucket.objects.delete(`/chat/${url}`)],
-      [/no access/, undefined, (_, uid) => server.post('/channel/subscriber_remove', { ...where(uid), subscribers: [uid] })],
+      [/no access/, undefined, (_, uid) => server.post('/channel/subscriber_remove', { channel_id: uid, channel_type: 2, subscribers: [uid] })],
       [/no access.*another channel/, undefined, (content) => { content.url = content.url.replace(/\/\w+\//, `/${'a'.repeat(32)}/`); }]];
     for (const [i, [cause, run, spoil]] of cases.entries()) {
       const [uid, errors] = [`unsent${i}`, []];

@@ -284,7 +284,7 @@ def unregister_device(w):
 
 def create_group(w):
     channel = Channel(f"group{next(w.counter)}", GROUP, dict.fromkeys([WATCHER, *w.random.sample(USERS, 3)], 0))
-    w.change("/channel", {**channel.address(), "subscribers": list(channel.members)})
+    w.change("/channel", {**channel.named(), "subscribers": list(channel.members)})
     channel.follow_membership()
     w.model.channels.append(channel)
     return channel
@@ -293,7 +293,7 @@ def create_group(w):
 @action(3)
 def join(w):
     channel, uid = w.pick((c, uid) for c in w.model.groups for uid in USERS if uid not in c.members)
-    w.change("/channel/subscriber_add", {**channel.address(), "subscribers": [uid]})
+    w.change("/channel/subscriber_add", {**channel.named(), "subscribers": [uid]})
     channel.members[uid] = channel.last
     channel.follow_membership()
 
@@ -301,7 +301,7 @@ def join(w):
 @action(1)
 def leave(w):
     channel, uid = w.pick((c, uid) for c in w.model.groups for uid in USERS if uid in c.members)
-    w.change("/channel/subscriber_remove", {**channel.address(), "subscribers": [uid]})
+    w.change("/channel/subscriber_remove", {**channel.named(), "subscribers": [uid]})
     del channel.members[uid]
     channel.follow_membership()
 
@@ -309,7 +309,7 @@ def leave(w):
 @action(1)
 def replace_members(w):
     channel, uids = w.pick(w.model.groups), [WATCHER, *w.random.sample(USERS, 3)]
-    w.change("/channel/subscriber_add", {**channel.address(), "subscribers": uids, "reset": 1})
+    w.change("/channel/subscriber_add", {**channel.named(), "subscribers": uids, "reset": 1})
     channel.members = {uid: channel.members.get(uid, channel.last) for uid in uids}
     channel.follow_membership()
 
@@ -318,7 +318,7 @@ def replace_members(w):
 def deny(w):
     channel, uid = w.pick(w.model.groups), w.pick(USERS)
     how = "remove" if uid in channel.denied else w.pick(["add", "set", "set"])
-    w.change(f"/channel/blacklist_{how}", {**channel.address(), "uids": [uid]})
+    w.change(f"/channel/blacklist_{how}", {**channel.named(), "uids": [uid]})
     channel.denied = {uid} if how == "set" else channel.denied ^ {uid}
     channel.follow_membership()
 
@@ -327,7 +327,7 @@ def deny(w):
 def set_history(w):
     channel = w.pick(w.model.groups)
     channel.history = w.pick(choice for choice in ("all", "joined", "default") if choice != channel.history)
-    w.change("/channel/info", {**channel.address(), "history": channel.history})
+    w.change("/channel/info", {**channel.named(), "history": channel.history})
 
 
 @action(2)
@@ -341,7 +341,7 @@ def mute_or_unmute(w):
 def disband(w):
     """The oldest group stays, so that one history grows long."""
     channel, purge = w.pick(c for c in w.model.groups[1:] if c.live), w.pick([0, 1])
-    w.change("/channel/delete", {**channel.address(), "purge": purge})
+    w.change("/channel/delete", {**channel.named(), "purge": purge})
     channel.disbanded = True
     if purge:
         channel.members, channel.denied = {}, set()

@@ -91,7 +91,7 @@ def outsider(w, c):
     """A user who is not in the group.  If there is none, a member leaves."""
     uid = w.pick([uid for uid in USERS if uid not in c.members] or USERS)
     if uid in c.members:
-        w.change("/channel/subscriber_remove", {**c.address(), "subscribers": [uid]})
+        w.change("/channel/subscriber_remove", {**c.named(), "subscribers": [uid]})
         del c.members[uid]
         c.follow_membership()
     return uid

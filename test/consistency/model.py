@@ -170,7 +170,11 @@ class Channel:
 
     def address(self, uid=None):
         uid = uid or self.reader
-        return {"login_uid": uid, "enforce": False, "channel_id": self.name(uid), "channel_type": self.type}
+        return {"login_uid": uid, "enforce": False, **self.named(uid)}
+
+    def named(self, uid=None):
+        """For the routes that take no login_uid."""
+        return {"channel_id": self.name(uid or self.reader), "channel_type": self.type}
 
     def admits(self, uid):
         return uid in self.members and uid not in self.denied and not self.disbanded

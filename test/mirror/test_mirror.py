@@ -53,7 +53,8 @@ class Chat:
             self.post("/channel", group, subscribers=USERS)
 
     def post(self, path, group, **fields):
-        status, answer = self.api.post(path, {"login_uid": "ann", "enforce": False, "channel_id": group, "channel_type": 2, **fields})
+        user = {} if path == "/channel" or path.startswith("/channel/subscriber_") else {"login_uid": "ann", "enforce": False}
+        status, answer = self.api.post(path, {**user, "channel_id": group, "channel_type": 2, **fields})
         assert status == 200, (path, answer)
         return answer
 

@@ -70,7 +70,7 @@ static void command_render(struct wk_jsonbuf *b, const struct wk_http_call *c,
 
 static void command_on_commands(struct wk_http_call *c, const wkim_reply *reply)
 {
-    if (!wk_answer_failed(c, reply))
+    if (!wk_enforce_refused(c, reply) && !wk_answer_failed(c, reply))
         wk_render_answer(c, reply, command_render);
 }
 

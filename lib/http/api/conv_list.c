@@ -151,7 +151,7 @@ static void conv_render_list(struct wk_jsonbuf *b, const struct wk_http_call *c,
 
 static void conv_on_list(struct wk_http_call *c, const wkim_reply *reply)
 {
-    if (!wk_answer_failed(c, reply) && !wk_conv_extras_fetch(c))
+    if (!wk_enforce_refused(c, reply) && !wk_answer_failed(c, reply) && !wk_conv_extras_fetch(c))
         wk_render_answer(c, reply, conv_render_list);
 }
 
@@ -226,7 +226,7 @@ static void conv_render_retry(struct wk_jsonbuf *b, const struct wk_http_call *c
 
 static void conv_on_retry(struct wk_http_call *c, const wkim_reply *reply)
 {
-    if (!wk_answer_failed(c, reply) && !wk_conv_extras_fetch(c))
+    if (!wk_enforce_refused(c, reply) && !wk_answer_failed(c, reply) && !wk_conv_extras_fetch(c))
         wk_render_answer(c, reply, conv_render_retry);
 }
 

@@ -98,7 +98,7 @@ static void conversation_render(struct wk_jsonbuf *b, const struct wk_http_call 
 
 static void conversation_on_conversations(struct wk_http_call *c, const wkim_reply *reply)
 {
-    if (!wk_answer_failed(c, reply) && !wk_conv_extras_fetch(c))
+    if (!wk_enforce_refused(c, reply) && !wk_answer_failed(c, reply) && !wk_conv_extras_fetch(c))
         wk_render_answer(c, reply, conversation_render);
 }
 
@@ -115,7 +115,7 @@ static void conversation_render_partial(struct wk_jsonbuf *b, const struct wk_ht
 
 static void conversation_on_partial(struct wk_http_call *c, const wkim_reply *reply)
 {
-    if (!wk_answer_failed(c, reply) && !wk_conv_extras_fetch(c))
+    if (!wk_enforce_refused(c, reply) && !wk_answer_failed(c, reply) && !wk_conv_extras_fetch(c))
         wk_render_answer(c, reply, conversation_render_partial);
 }
 

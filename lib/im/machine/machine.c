@@ -21,6 +21,7 @@
 #include "im/charge.h"
 #include "im/command/command.h"
 #include "im/conversation/conversation.h"
+#include "im/conversation/enforce.h"
 #include "im/conversation/state.h"
 #include "im/directory.h"
 #include "im/erasure/erasure.h"
@@ -299,6 +300,15 @@ static void machine_count(struct im_counters *count, uint16_t op)
     wk_count(&count->ops[op < IM_OPS ? op : 0], 1);
 }
 
+/* None of the handlers that wait for a ban returns WK_CALL_PROPOSE. */
+static void machine_on_ban_read(struct im_slot *is, struct wk_call *c)
+{
+    if (c->code == WKIM_OK)
+        c->code = is->leads || is->im->alone ? im_restored_admit(is, c->op) : WKIM_ENOTLEADER;
+    if (c->code != WKIM_OK || ops[c->op].handle(is, c) == WK_CALL_DONE)
+        wk_call_finish(c);
+}
+
 static enum wk_call_result machine_handle(void *user, struct wk_slot *slot, struct wk_call *c)
 {
     struct im_slot *is = im_slot_of(slot);
@@ -308,6 +318,8 @@ static enum wk_call_result machine_handle(void *user, struct wk_slot *slot, stru
     int rc = c->op < IM_OPS && ops[c->op].handle ? im_restored_admit(is, c->op) : WKIM_EUNSUPPORTED;
     if (rc == WKIM_OK)
         rc = im_command_check_channel(is, c->op, wk_blob_slice(c->in));
+    if (rc == WKIM_OK && (rc = im_conv_check_ban(is, c)) == WKIM_EAGAIN)
+        return im_read_then(is, c, im_conv_read_ban, machine_on_ban_read);
     if (rc != WKIM_OK) {
         c->code = rc;
         return WK_CALL_DONE;

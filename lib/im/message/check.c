@@ -178,7 +178,7 @@ static uint16_t check_question(const struct checking *x, unsigned step, struct w
 
     if (step != STEP_PEER && x->check.checked)
         return 0;
-    if (step == STEP_DELETED && x->check.hide_deleted) {
+    if (step == STEP_DELETED && (x->check.hide_deleted || x->check.asks_ban)) {
         im_conv_hidden_encode(in, &(struct im_conv_hidden){ .uid = uid, .key = key });
         return IM_CONV_HIDDEN;
     }
@@ -219,8 +219,10 @@ static void check_slot_answered(struct wk_call *c)
     struct checking *x = WK_CONTAINER(c, struct checking, other);
     int rc = c->code == WKIM_EDENIED ? im_code_of_reason(c->reason) : c->code;
 
-    if (c->op == IM_CONV_HIDDEN)
+    if (c->op == IM_CONV_HIDDEN && x->check.hide_deleted)
         x->deleted_seq = c->number[0];
+    if (c->op == IM_CONV_HIDDEN && rc == WKIM_OK && c->number[1])
+        rc = WKIM_EDENIED;
     if (c->op == IM_SEND_PEER)
         x->if_known = c->number[1];
     if (c->op == IM_CHANNEL_GET)

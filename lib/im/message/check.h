@@ -34,6 +34,7 @@ struct im_check {
     size_t n_keys;   /* more than one only for reading without hide_deleted */
     enum wkim_action action;
     bool hide_deleted; /* also hide what the user deleted with the conversation (level 3) */
+    bool asks_ban;     /* refuse a banned user, which hide_deleted and every write do anyway */
     /* Not 0: the entry node has asked the user's slot for this request (node/checks.h).  No ban
      * stands against the action, and the user has cleared the messages below this number. */
     uint64_t checked;

@@ -52,6 +52,7 @@ enum wk_call_result im_read_as_handle(struct im_slot *is, struct wk_call *c)
                                     .n_keys = 1,
                                     .action = r.action,
                                     .hide_deleted = r.action < WKIM_ACTION_SEARCH,
+                                    .asks_ban = r.action == WKIM_ACTION_SEARCH,
                                     .checked = r.checked,
                                     .then = enforce_read };
     return im_check_start(is, c, &check);

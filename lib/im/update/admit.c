@@ -405,6 +405,8 @@ enum wk_call_result im_update_handle(struct im_slot *is, struct wk_call *c)
                                     .n_keys = 1,
                                     .action = admit_action(c->op, &u),
                                     .hide_deleted = u.flags & IM_UPDATE_AS_USER,
+                                    .asks_ban = c->op == IM_REVOKE || c->op == IM_READ_MARK ||
+                                                c->op == IM_RECEIPTS,
                                     .checked = admit_replaces(c->op) ? 0 : u.checked,
                                     .then = admit_checked };
     return im_check_start(is, c, &check);

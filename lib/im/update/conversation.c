@@ -169,6 +169,7 @@ enum wk_call_result im_conv_state_handle(struct im_slot *is, struct wk_call *c)
         im_update_encode(&in, &(struct im_update){ .key = a->request.key,
                                                    .uid = a->request.uid,
                                                    .seq = a->request.seq,
+                                                   .checked = 1, /* by im_conv_check_ban */
                                                    .blocks_nobody = own && !own->row.n_deny,
                                                    .now_ms = im_wall_ms(is->im) });
         conversation_ask(a, IM_READ_MARK, &in, conversation_got_receipt);

@@ -46,11 +46,13 @@ WARN := -Wall -Wextra -Wshadow -Wconversion -Wstrict-prototypes -Wvla $(FATAL)
 SANITIZE_address := -fsanitize=address,undefined -fno-sanitize-recover=all
 SANITIZE_thread := -fsanitize=thread
 OPT ?= $(if $(SAN),-O1 -g1 -fno-omit-frame-pointer $(SANITIZE_$(SAN)) -Wno-format-truncation,-O2 -g)
-CFLAGS_ALL := -std=gnu11 $(OPT) $(WARN) -fPIC -fvisibility=hidden -fno-strict-aliasing -pthread \
+# The packages and the image are built by Debian 12's GCC, which knows C23 only by the name of its draft.
+STD_C := -std=$(shell $(CC) -std=gnu23 -E -xc /dev/null >/dev/null 2>&1 && echo gnu23 || echo gnu2x)
+CFLAGS_ALL := $(STD_C) $(OPT) $(WARN) -fPIC -fvisibility=hidden -fno-strict-aliasing -pthread \
 	-D_GNU_SOURCE -Iinclude -Ilib -MMD -MP $(CFLAGS)
 # lib/store/*.cc, the files that need RocksDB's C++ API.
-# The headers of RocksDB 10 need C++20 and exceptions.
-CXXFLAGS_ALL := -std=c++20 $(OPT) -Wall -Wextra $(FATAL) -fPIC -fvisibility=hidden -fno-rtti \
+# The headers of RocksDB 10 need exceptions.
+CXXFLAGS_ALL := -std=c++23 $(OPT) -Wall -Wextra $(FATAL) -fPIC -fvisibility=hidden -fno-rtti \
 	-pthread -Ilib -MMD -MP $(CXXFLAGS)
 LDFLAGS_ALL := -pthread $(SANITIZE_$(SAN)) $(LDFLAGS)
 
@@ -82,7 +84,7 @@ DEPS_WEB := $(if $(shell command -v npm),,nodejs npm) ca-certificates
 DEPS_SDK := $(if $(shell command -v go),,golang-go) python3-pip
 DEPS_RUST = $(if $(shell PATH=$$PATH:$$HOME/.cargo/bin cargo -V 2>/dev/null | awk -F. '$$2 >= 86'),,cargo-web)
 DEPS_GUIDES := systemd-container
-DEPS_FUZZ := clang libclang-rt-dev
+DEPS_FUZZ := clang-22 libclang-rt-22-dev
 DEPS_BROWSER := $(if $(CHROMIUM),,chromium) iproute2 fonts-noto-color-emoji
 DEPS_PERF := redis-server redis-tools wrk python3
 
@@ -254,7 +256,7 @@ examples: lib ## build examples/ against an installed copy
 	@mkdir -p $(B)/examples
 	@for e in $(EXAMPLES); do n=$$(basename $$e .c); \
 	  PKG_CONFIG_PATH=$(abspath $(B))/stage/usr/lib/pkgconfig PKG_CONFIG_SYSROOT_DIR=$(abspath $(B))/stage \
-	  sh -c "$(CC) -std=c11 -Wall -Wextra $(FATAL) -o $(B)/examples/$$n $$e \$$(pkg-config --cflags --libs wkim)" || exit 1; done
+	  sh -c "$(CC) $(subst gnu,c,$(STD_C)) -Wall -Wextra $(FATAL) -o $(B)/examples/$$n $$e \$$(pkg-config --cflags --libs wkim)" || exit 1; done
 
 AT := $(DESTDIR)$(PREFIX)
 # The pages, wkim-mirror and the tools in Python need packages beyond those of make deps. Without them, the last lines say what was left out.

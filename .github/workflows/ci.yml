@@ -31,7 +31,7 @@ jobs:
     # The suites install Debian 12's packages, and need root for namespaces, mounts and loop devices.
     # This image has Node.js, and git, without which the checkout would have no history.
     container:
-      image: node:20-bookworm
+      image: node:26-bookworm
       options: --privileged --init --shm-size=2g
       volumes:
         - /var/tmp # systemd-nspawn writes its overlays here, which Docker's own overlay does not allow
@@ -47,7 +47,7 @@ jobs:
         run: git config --system --add safe.directory '*'
       - uses: actions/setup-go@v5
         with:
-          go-version: "1.26"
+          go-version: "1.27"
           cache: false
       - name: Put Go on the root file system, which the tests of the manual copy
         run: cp -aL "$(go env GOROOT)" /usr/local/go && echo /usr/local/go/bin >>"$GITHUB_PATH"

@@ -10,7 +10,7 @@ faults-short: all test-deps $(B)/test/fault/shim.so ## short forms of make fault
 # With the tail calls of -O2, TSan still recognizes the calls from RocksDB, which it has to ignore.
 $(B)/test/fault/%.so: test/fault/%.c
 	@mkdir -p $(@D)
-	$(Q)$(CC) -std=gnu11 -O2 -g $(WARN) -D_GNU_SOURCE -fPIC -shared -pthread -o $@ $< -ldl
+	$(Q)$(CC) $(STD_C) -O2 -g $(WARN) -D_GNU_SOURCE -fPIC -shared -pthread -o $@ $< -ldl
 FAULT ?=
 fault: all $(B)/test/fault/shim.so ## full disk, failing storage, damaged files, clocks (FAULT="--long", or names)
 	@python3 test/fault/fault.py $(FAULT)

@@ -1,5 +1,5 @@
 # The library is compiled again, by clang, so that coverage guides the search everywhere.
-CLANG ?= clang
+CLANG ?= clang-22
 FUZZ_SECONDS ?= 10
 FUZZ_OPT ?= -O1
 FUZZ := build/fuzz/tree$(FUZZ_OPT)$(if $(FUZZ_REUSE),-reuse)
@@ -16,10 +16,10 @@ FUZZ_FLAGS := $(FUZZ_OPT) -g1 -fno-omit-frame-pointer -fno-strict-aliasing -pthr
 
 $(FUZZ)/%.o: %.c | $(B)/gen/wkhook.pb-c.h $(B)/gen/pdk.pb-c.h
 	@mkdir -p $(@D)
-	$(Q)$(CLANG) -std=gnu11 $(FUZZ_FLAGS) -fsanitize=fuzzer-no-link -c -o $@ $<
+	$(Q)$(CLANG) -std=gnu23 $(FUZZ_FLAGS) -fsanitize=fuzzer-no-link -c -o $@ $<
 $(FUZZ)/%.o: %.cc
 	@mkdir -p $(@D)
-	$(Q)$(CLANG) -std=c++20 $(FUZZ_FLAGS) -fno-rtti -fno-exceptions -fno-sanitize=function -c -o $@ $<
+	$(Q)$(CLANG) -std=c++23 $(FUZZ_FLAGS) -fno-rtti -fno-exceptions -fno-sanitize=function -c -o $@ $<
 $(FUZZ)/all.a: $(FUZZ_OBJ) $(FUZZ_REUSED_OBJ)
 	@rm -f $@
 	$(Q)$(AR) qcs $@ $^

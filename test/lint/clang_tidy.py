@@ -34,9 +34,9 @@ PASSED_MAX = 20000
 
 
 def compiler_flags(path):
-    flags = ["-xc++", "-std=c++17"] if path.suffix in CXX else ["-xc", "-std=gnu11"]
-    if path.suffix in CXX and "lib/store" in str(path):  # as in the Makefile; the C++ binding keeps to C++17
-        flags.append("-std=c++20")
+    flags = ["-xc++", "-std=c++17"] if path.suffix in CXX else ["-xc", "-std=gnu23"]
+    if path.suffix in CXX and "lib/store" in str(path):  # as in the Makefile; the C++ binding has its own compile_flags.txt
+        flags.append("-std=c++23")
     folder = nearest(path, "compile_flags.txt")
     if folder:
         flags += [f"-I{folder / flag[2:]}" if flag.startswith("-I") else flag

@@ -7,8 +7,8 @@ conda_environment = @[ -f build/$(1)/complete ] || { \
 objects: $(LIB_SRC:%.c=$(B)/%.o) $(SERVER_OBJ)
 
 with-clang: deps ## clang builds a server without warnings, and people chat through it
-	$(call install_deps,clang python3 iproute2)
-	+@$(PORTS_MAKE) B=build/clang CC=clang CXX=clang++ OPT="$(filter-out -Wno-format-truncation,$(OPT))" build/clang/wkim-server
+	$(call install_deps,clang-22 python3 iproute2)
+	+@$(PORTS_MAKE) B=build/clang CC=clang-22 CXX=clang++-22 OPT="$(filter-out -Wno-format-truncation,$(OPT))" build/clang/wkim-server
 	@WKIM_SERVER=$(abspath build/clang/wkim-server) $(call PORTS_TEST,Server)
 
 # Debian has no other libraries for musl, so nothing is linked.  Their headers are taken without those of glibc.

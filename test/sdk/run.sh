@@ -19,7 +19,7 @@ if [ "${1:-group}" = group ]; then
     export SDK_RUST
 fi
 (cd go && go build -mod=readonly -o "$SDK_BUILD/gosdk" .)
-${CC:-gcc} -std=gnu11 -O2 -g -Wall -Wextra -Wshadow -Wconversion -Wstrict-prototypes -Wvla -Werror \
+${CC:-gcc} -std=gnu23 -O2 -g -Wall -Wextra -Wshadow -Wconversion -Wstrict-prototypes -Wvla -Werror \
     -I"$root/include" -o "$SDK_BUILD/versions" versions.c "$root/build/libwkim.a" -pthread \
     $(sed -n 's/^Libs.private: //p' "$root/pkgconfig/wkim.pc.in")
 [ "${1:-}" != defaults ] || exec sh ../network.sh node run.mjs defaults

@@ -1,11 +1,9 @@
 // usage: node client.js UID PASSWORD [PEER TEXT]
 import { createRequire } from 'node:module';
 import { install } from 'wkim-client';
-import WebSocket from 'ws';
 
-// With a bundler, `import * as sdk from 'wukongimjssdk'` replaces these three lines.
+// With a bundler, `import * as sdk from 'wukongimjssdk'` replaces the next line.
 const sdk = createRequire(import.meta.url)('wukongimjssdk');
-globalThis.WebSocket = WebSocket;
 console.log = () => {}; // The SDK logs every packet.
 
 const site = 'http://127.0.0.1:8080';

@@ -1,11 +1,9 @@
 // Prints a room's recent and new messages. usage: node room.js UID TOKEN ROOM
 import { createRequire } from 'node:module';
 import { install } from 'wkim-client';
-import WebSocket from 'ws';
 
-// With a bundler, `import * as sdk from 'wukongimjssdk'` replaces these three lines.
+// With a bundler, `import * as sdk from 'wukongimjssdk'` replaces the next line.
 const sdk = createRequire(import.meta.url)('wukongimjssdk');
-globalThis.WebSocket = WebSocket;
 console.log = () => {}; // The SDK logs every packet.
 
 const [uid, token, id] = process.argv.slice(2);

@@ -3,7 +3,6 @@
 const { createInterface } = require('node:readline');
 const { WKIM, WKIMChannelType, WKIMEvent } = require('easyjssdk');
 
-globalThis.WebSocket ??= require('ws'); // browsers and Node.js 22 have their own
 const [you, friend, address, token] = process.argv.slice(2);
 const im = WKIM.init(address, { uid: you, token });
 im.on(WKIMEvent.Message, (m) => console.log(`${m.fromUid}: ${m.payload.content}`));

@@ -1,6 +1,5 @@
 const { WKIM, WKIMChannelType, WKIMEvent } = require('easyjssdk');
 
-globalThis.WebSocket ??= require('ws'); // browsers and Node.js 22 have their own
 const im = WKIM.init('ws://127.0.0.1:5200', { uid: 'ben', token: 'banana' });
 im.on(WKIMEvent.Message, (m) => console.log(`${m.fromUid}: ${m.payload.content}`));
 im.connect().then(async () => {

@@ -381,8 +381,7 @@ async function observing() {
   });
   const example = path.join(repository, 'examples/app/');
   await check('Node.js exits after close', async () => {
-    const program = `import { createRequire } from 'node:module'; import WebSocket from 'ws'; import { install } from 'wkim-client'; import { cache } from 'wkim-client/cache';
-      globalThis.WebSocket = WebSocket;
+    const program = `import { createRequire } from 'node:module'; import { install } from 'wkim-client'; import { cache } from 'wkim-client/cache';
       const chat = install(createRequire(${JSON.stringify(example)})('wukongimjssdk'), { url: 'http://127.0.0.1:5400', uid: 'job', token: '${await server.token('job', 1)}',
         cache: cache({ get() {}, update() {}, keys: () => [] }) });
       chat.on('synced', () => { chat.close(); console.log('closed'); });`;

@@ -8,7 +8,6 @@ import { isDeepStrictEqual } from 'node:util';
 
 const [adapter, api, url, wsUrl] = process.argv.slice(2);
 const require = createRequire(`${process.cwd()}/`);
-globalThis.WebSocket = require('ws');
 const sdk = require('wukongimjssdk');
 const { install } = await import(adapter);
 console.log = () => {}; // The SDK logs every packet.

@@ -5,7 +5,6 @@ import { setTimeout as sleep } from 'node:timers/promises';
 
 const [url, wsUrl, token, people] = process.argv.slice(2);
 const require = createRequire(`${process.cwd()}/`);
-globalThis.WebSocket = require('ws');
 const sdk = require('wukongimjssdk');
 const { install } = await import(require.resolve('wkim-client'));
 

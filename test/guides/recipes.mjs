@@ -10,7 +10,6 @@ import { install } from '../../bindings/typescript/dist/index.js';
 
 const POLL_MS = 10_000; // of chat.people.watch
 const require = createRequire(new URL('../../examples/app/', import.meta.url));
-globalThis.WebSocket = require('ws');
 console.log = () => {}; // The SDK logs every packet.
 
 async function until(what, holds) {

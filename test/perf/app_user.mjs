@@ -16,13 +16,13 @@ const pause = () => new Promise((done) => realSet(done, 20));
 let [requests, chat, timeline, close] = [0];
 
 console.log = () => {};
-globalThis.WebSocket = class extends require('ws') {
-  send(data, ...rest) {
+globalThis.WebSocket = class extends WebSocket {
+  send(data) {
     const bytes = Buffer.from(data);
     const event = bytes[0] >> 4 === EVENT && bytes.toString().match(/(message_updates\.[a-z]+)\0{8}(.*)$/s);
     if (event) sent.push([event[1], JSON.parse(event[2])]);
     else if (bytes[0] >> 4 === RECVACK) sent.push(['RECVACK', null]);
-    super.send(data, ...rest);
+    super.send(data);
   }
 };
 globalThis.fetch = async (address, init) => {

@@ -2,7 +2,7 @@
 sdist: ## Python source package, with the C sources in it (build/sdist)
 	$(call install_deps,python3-venv)
 	@[ -x build/sdist-tools/bin/pyproject-build ] || { python3 -m venv build/sdist-tools && \
-	  build/sdist-tools/bin/pip install --quiet --disable-pip-version-check build==1.2.2.post1; }
+	  build/sdist-tools/bin/pip install --quiet --disable-pip-version-check build==1.6.1; }
 	@rm -rf build/sdist
 	@build/sdist-tools/bin/pyproject-build --sdist --outdir build/sdist bindings/python >build/sdist.log 2>&1 || \
 	  { cat build/sdist.log; exit 1; }

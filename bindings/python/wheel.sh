@@ -1,14 +1,15 @@
 #!/bin/sh
-# Makes a wheel that needs nothing but Python 3.9 and glibc, 2.34 when built on Debian 12: build/wheels.
+# Makes a wheel that needs nothing but Python 3.15 and glibc, 2.34 when built on Debian 12: build/wheels.
 # usage: bindings/python/wheel.sh
 set -eu
 cd "$(dirname "$0")/../.."
 umask 022
 export WKIM_NATIVE=1 LC_ALL=C.UTF-8 SOURCE_DATE_EPOCH="${SOURCE_DATE_EPOCH:-$(git log -1 --format=%ct 2>/dev/null || date +%s)}"
 tools=build/python-tools work=build/wheels/work
-if [ ! -x "$tools/bin/wheel" ]; then
-    python3 -m venv "$tools"
-    "$tools/bin/pip" install --quiet --disable-pip-version-check auditwheel==6.4.2 patchelf==0.17.2.4 wheel==0.45.1
+if ! cmp -s bindings/python/wheel.sh "$tools/wheel.sh"; then
+    python3 -m venv --clear "$tools"
+    "$tools/bin/pip" install --quiet --disable-pip-version-check auditwheel==6.8.2 patchelf==0.19.3.0 wheel==0.48.0
+    cp bindings/python/wheel.sh "$tools/"
 fi
 rm -rf build/wheels build/python-wheel
 "$tools/bin/pip" wheel --quiet --disable-pip-version-check --no-deps --wheel-dir $work/plain ./bindings/python

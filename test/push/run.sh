@@ -5,7 +5,7 @@ cd "$(dirname "$0")/../.."
 tools=$PWD/build/push
 mkdir -p "$tools/java"
 if ! cmp -s test/push/requirements.txt "$tools/requirements.txt"; then
-    python3 -m venv "$tools/venv"
+    python3 -m venv --clear "$tools/venv"
     "$tools/venv/bin/pip" install --quiet --disable-pip-version-check --no-compile -r test/push/requirements.txt
     cp test/push/requirements.txt "$tools/"
 fi
@@ -13,11 +13,11 @@ fi
     npm install --loglevel=error --no-audit --ignore-scripts --prefix "$tools" web-push-testing@1.2.2
 if ! cmp -s test/push/pom.xml "$tools/pom.xml"; then
     mvn --quiet --batch-mode -f test/push/pom.xml -DoutputDirectory="$tools/java" \
-        org.apache.maven.plugins:maven-dependency-plugin:3.6.1:copy-dependencies
+        org.apache.maven.plugins:maven-dependency-plugin:3.11.0:copy-dependencies
     cp test/push/pom.xml "$tools/"
 fi
 if ! cmp -s test/push/Apns.java "$tools/Apns.java"; then
-    javac -Xlint -Werror -cp "$tools/java/*" -d "$tools/java" test/push/Apns.java
+    javac --release 25 -Xlint -Werror -cp "$tools/java/*" -d "$tools/java" test/push/Apns.java
     cp test/push/Apns.java "$tools/"
 fi
 sh bindings/python/stage.sh build "$tools/package/wkim"

@@ -6,11 +6,14 @@ cd "$(dirname "$0")/../../.."
 build=$PWD/build/python
 PYTHON=${PYTHON:-python3}
 sh bindings/python/stage.sh build
-if [ ! -d "$build/tools/mypy" ]; then
-    python3 -m pip install --quiet --disable-pip-version-check --target "$build/tools" mypy==1.15.0
+if ! cmp -s test/lint/requirements.txt "$build/tools/requirements.txt"; then
+    rm -rf "$build/tools"
+    python3 -m pip install --quiet --disable-pip-version-check --target "$build/tools" -c test/lint/requirements.txt mypy
+    cp test/lint/requirements.txt "$build/tools/"
 fi
 if ! cmp -s bindings/python/test/requirements.txt "$build/packages/requirements.txt"; then
-    python3 -m pip install --quiet --disable-pip-version-check --upgrade --target "$build/packages" \
+    rm -rf "$build/packages"
+    python3 -m pip install --quiet --disable-pip-version-check --target "$build/packages" \
         -r bindings/python/test/requirements.txt
     cp bindings/python/test/requirements.txt "$build/packages/"
 fi

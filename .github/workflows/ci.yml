@@ -45,6 +45,9 @@ jobs:
           persist-credentials: false
       - name: Let root use the runner's checkout
         run: git config --system --add safe.directory '*'
+      - uses: actions/setup-python@v6
+        with:
+          python-version-file: .python-version
       - uses: actions/setup-go@v5
         with:
           go-version: "1.27"

@@ -93,7 +93,7 @@ async def complete(model: openai.AsyncOpenAI, question: wkim.Message) -> AsyncIt
     async with asyncio.timeout_at(deadline):
         chunks = await ask(model, earlier, question.text)
     async with chunks:
-        while chunk := await asyncio.wait_for(anext(chunks, None), deadline - now()):  # noqa: F821 (Python 3.10)
+        while chunk := await asyncio.wait_for(anext(chunks, None), deadline - now()):
             for choice in chunk.choices or []:
                 # Servers disagree about the name of this field, which is not part of OpenAI's own API.
                 reasoning = getattr(choice.delta, "reasoning_content", None) or getattr(choice.delta, "reasoning", None)

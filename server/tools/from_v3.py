@@ -22,7 +22,7 @@ from wkim_from_v3.report import Report
 def parse_arguments() -> argparse.Namespace:
     parser = argparse.ArgumentParser(prog="wkim-from-v3", description=__doc__)
     commands = parser.add_subparsers(required=True, dest="command")
-    config = commands.add_parser("config", help="convert one node's wukongim.toml; needs Python 3.11")
+    config = commands.add_parser("config", help="convert one node's wukongim.toml")
     config.add_argument("source", type=Path, metavar="FILE")
     config.add_argument("--out", type=Path, required=True, help="the new wk.yaml")
     exports = commands.add_parser("data", help="convert the output of `wkdb export` or `wkcli db export` into a bundle")
@@ -40,8 +40,6 @@ def main() -> int:
             settings.convert(args.source, args.out, report)
         else:
             data.convert(args.source, args.out, args.lossy, report)
-    except ImportError:
-        failure = "reading TOML needs Python 3.11 or later"
     except (OSError, ValueError, sqlite3.Error) as error:
         failure = str(error)
     except (KeyError, TypeError, AttributeError) as error:

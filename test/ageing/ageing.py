@@ -89,7 +89,7 @@ class Run:
                 disks = [f"{self.nodes.fullness(n):.0%} full: {dict(nodes.file_bytes(n))}" for n in self.nodes.all]
                 return {serves: [f"week {week}: {type(error).__name__}: {error}", *disks]}
         steady = self.samples[self.steady:]
-        by_node = [list(samples) for samples in zip(*steady)]
+        by_node = [list(samples) for samples in zip(*steady, strict=False)]
         fullest = [max(samples, key=lambda s: s.fullness) for samples in steady]
         return {serves: [],
                 "the checksums are equal": checksums.problems(self.nodes.all),

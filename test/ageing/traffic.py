@@ -78,7 +78,7 @@ class Traffic:
             self.sent += 1
             to = chat.uid if chat.name == sender else chat.name
             pending.append(client.send(to, chat.kind, payload, f"no{self.sent}", wkproto.RED_DOT, expire=expire))
-        for number, (chat, payload) in zip(pending, messages):
+        for number, (chat, payload) in zip(pending, messages, strict=True):
             ack = client.wait("SENDACK", WAIT_S, clientSeq=number)
             assert ack and ack["reasonCode"] == 1, f"a send was refused: {ack}"
             assert ack["messageSeq"] not in self.history[chat], f"{chat} repeats a sequence number: {ack}"

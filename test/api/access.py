@@ -146,7 +146,7 @@ class Scene(Reader):
             return seqs(m for c in answer for m in c.get("recents") or c.get("messages") or [])
 
         def each(path, pick, field, values, **more):
-            return [seq for seq, value in zip(ALL, values) if self.read(path, pick, **{field: value}, **more)]
+            return [seq for seq, value in zip(ALL, values, strict=False) if self.read(path, pick, **{field: value}, **more)]
 
         numbers, named = [f"no{seq}" for seq in ALL], [self.channel]
         lookups = {"message_seqs": ALL, "message_ids": list(map(int, self.ids)), "client_msg_nos": numbers}

@@ -66,7 +66,7 @@ def cells() -> dict[tuple[str, str, str], str]:
     """The letter for each (rule, way, kind)."""
     head, *rows = (line.split() for line in TABLE.strip().splitlines())
     assert all(len(row) == len(head) + 2 for row in rows), "a row of TABLE lacks a cell"
-    return {(rule, row[0], row[1]): cell for row in rows for rule, cell in zip(head, row[2:])}
+    return {(rule, row[0], row[1]): cell for row in rows for rule, cell in zip(head, row[2:], strict=True)}
 
 
 # ---- rules ----

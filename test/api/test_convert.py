@@ -415,7 +415,7 @@ class Slack(Converting):
         for part in "attached: 3 files", "added: 3 messages", "'gone.pdf' in message 4", "not carried: the preview of a link":
             self.assertIn(part, output)
         self.assertEqual([(p.get("content") or p["name"], m.get("topic"), m.get("updated_ms"))
-                          for p, m in zip(self.payloads(), self.records("message"))],
+                          for p, m in zip(self.payloads(), self.records("message"), strict=False)],
                          [("two", None, (NOON + 9) * 1000 + 500), ("cat.png", None, None), ("channels.json", None, None),
                           ("cat.png", None, None), ("all", None, None), ("all", "re:4", None),
                           ("see\ngone.pdf (https://example.com/F3)", None, None)])
@@ -456,7 +456,7 @@ class Slack(Converting):
         later = workspace(**{"groups.json": [{"id": "G1", "name": "secret", "members": ["U1"]}],
                              "secret/2024-01-02.json": [said(50, text="about Ben")]})
         for folders, code in (("spring/", "winter/"), 2), (("teams/a/", "teams/b/"), 0):
-            both = {folder + name: content for folder, files in zip(folders, (workspace(), later)) for name, content in files.items()}
+            both = {folder + name: content for folder, files in zip(folders, (workspace(), later), strict=False) for name, content in files.items()}
             self.assertEqual("two exports" in self.convert(code, "slack", self.zipped(both)), code == 2)
             if code:
                 self.convert(1, "slack", self.zipped(both), "--lossy")

@@ -29,7 +29,7 @@ class Dev:
     """One `wkim-server dev` in `home`. With own_network it has the default ports, and otherwise free ones."""
 
     def __init__(self, home: Path, *arguments: str, own_network: bool = False, demo_host: str = "127.0.0.1") -> None:
-        self.ports = dict(zip(LISTENERS, srv.free_ports(len(LISTENERS))))
+        self.ports = dict(zip(LISTENERS, srv.free_ports(len(LISTENERS)), strict=True))
         moved = [f"--set={key}={LISTENERS[key]}127.0.0.1:{port}" for key, port in self.ports.items()]
         moved.append(f"--set=demo.addr={demo_host}:{self.ports['demo.addr']}")
         command = [PROGRAM, "dev", "--set=cluster.slotCount=4", *arguments]
@@ -222,7 +222,7 @@ class Starts(unittest.TestCase):
     def test_its_folder_is_hidden_from_git_and_its_stop_command_can_be_pasted(self) -> None:
         project = self.home / "Anna's $HOME project"
         project.mkdir()
-        moved = [f"--set={key}={start}127.0.0.1:{port}" for (key, start), port in zip(LISTENERS.items(), srv.free_ports(len(LISTENERS)))]
+        moved = [f"--set={key}={start}127.0.0.1:{port}" for (key, start), port in zip(LISTENERS.items(), srv.free_ports(len(LISTENERS)), strict=True)]
         self.addCleanup(subprocess.run, [PROGRAM, "stop", "-c", project / "wkim-dev/wk.yaml"], capture_output=True)
         with (self.home / "output").open("w") as output:
             subprocess.run([PROGRAM, "dev", "-d", "--set=cluster.slotCount=4", *moved], cwd=project, env=ENVIRONMENT, stdout=output, check=True)

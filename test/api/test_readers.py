@@ -239,7 +239,7 @@ class MobileSdks(Case):
             ("/message/revoke", {"message_id": ids[2]}))]
         own = [{"revoke": 0, "edited_at": at[0] // 1000, "content_edit": {"type": 1, "content": 'é"'}},
                {"revoke": 0, "edited_at": at[1] // 1000}, {"revoke": 1, "revoker": "ann"}]
-        wanted = [{"message_id": i, "message_id_str": i, "extra_version": ms, **more} for i, ms, more in zip(ids, at, own)]
+        wanted = [{"message_id": i, "message_id_str": i, "extra_version": ms, **more} for i, ms, more in zip(ids, at, own, strict=False)]
         for messages in (self.sync()[0]["recents"][::-1],
                          self.bob.ok("/channel/messagesync", include=["reactions"], **ROOM)["messages"],
                          self.bob.ok("/channel/messageupdates", update_cursor=cursor, include=["reactions"], **ROOM)["updates"]):

@@ -224,7 +224,7 @@ class Limits(Case):
         before = [self.rows_read(**view) for view in views]
         self.assertLess(max(before[1:]), 150)
         self.flood([1] * 1400 + [None])
-        for view, rows in zip(views, before):
+        for view, rows in zip(views, before, strict=False):
             srv.eventually(lambda view=view, rows=rows: self.assertLess(self.rows_read(**view), rows * 1.2 + 30))
         for up, wanted in (True, [([1, 2], 1002), ([], 2002), ([2505], 2505)]), (False, [([2505], 1505), ([], 505), ([1, 2], 1)]):
             self.assertEqual([(seqs(page["messages"]), page["through_seq"]) for page in pages(self.bob, up, 9, view="main")], wanted)

@@ -216,7 +216,7 @@ class Model(srv.Running):
 
     def play_round(self):
         self.answers = []
-        faults = dict(zip(self.random.sample(range(20, self.STEPS), len(self.faults())), self.faults()))
+        faults = dict(zip(self.random.sample(range(20, self.STEPS), len(self.faults())), self.faults(), strict=False))
         for step in range(self.STEPS):
             while sum(a.state == "open" for a in self.answers) < self.ANSWERS:
                 self.begin()

@@ -191,7 +191,7 @@ class SystemSender(Node):
         """What a client in camelCase and one in snake_case get as the sender of the system account's message."""
         self.start(*compat, cluster={"slotCount": 1}, storage={"sync": False}, **options)
         clients = [wkproto.JsonClient(self.node.tcp, "ann"), wkproto.JsonClient(self.node.tcp, "bob", device_flag=0)]
-        for client, uid in zip(clients, ("ann", "bob")):
+        for client, uid in zip(clients, ("ann", "bob"), strict=True):
             self.addCleanup(client.close)
             self.send("", uid, 1)
         return [client.next()["params"]["fromUid"] for client in clients]

@@ -154,7 +154,7 @@ class Cache(Base):
             for _ in range(5):
                 for node in nodes:
                     node.post("/message/send", {"from_uid": "ann", "channel_id": "bob", "channel_type": 1, "payload": "aGk=", "wait": 1})
-            srv.wait_for(lambda: all(now > then for now, then in zip(map(sum, zip(wanted(), other())), map(sum, zip(before, unwanted)))))
+            srv.wait_for(lambda: all(now > then for now, then in zip(map(sum, zip(wanted(), other(), strict=False)), map(sum, zip(before, unwanted, strict=False)), strict=False)))
             return other() == unwanted
 
         self.assertTrue(only_reaches(old, new))

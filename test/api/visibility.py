@@ -76,7 +76,7 @@ def cells() -> dict[tuple[str, str], str]:
     """The letter for each (outlet, reader)."""
     head, *rows = (line.split() for line in TABLE.strip().splitlines())
     assert all(len(row) == len(head) + 1 for row in rows), "a row of TABLE lacks a cell"
-    return {(row[0], reader): cell for row in rows for reader, cell in zip(head, row[1:])}
+    return {(row[0], reader): cell for row in rows for reader, cell in zip(head, row[1:], strict=True)}
 
 
 def readable(raw: str) -> str:

@@ -1,7 +1,8 @@
 #!/bin/sh
 # The packages, each kind alone in a fresh copy of this machine's Debian: the published JavaScript SDK
 # chats through them.  Ends with "N passed, N failed".
-# usage: test/bare/packages.sh FOLDER...      with *.deb and *.whl; needs root, debootstrap, Node.js
+# usage: test/bare/packages.sh FOLDER...      with *.deb and *.whl; needs root, debootstrap, Node.js, and
+# build/plain-python, which make bare-packages installs
 set -u
 cd "$(dirname "$0")/../.." || exit 1
 release=$(. /etc/os-release && echo "$VERSION_CODENAME")
@@ -67,7 +68,8 @@ step "a program builds and runs with it" embeds
 
 make_root
 cp $wheel "$root/srv/"
+cp -a build/plain-python "$root/srv/python" # Debian's Python is too old for the wheel
 step "the wheel installs with nothing but Python" succeeds \
-    "apt-get update -q; $install python3-venv; python3 -m venv /srv/env; /srv/env/bin/pip install --no-index /srv/wkim-*.whl"
+    "/srv/python/bin/python -m venv /srv/env; /srv/env/bin/pip install --no-index /srv/wkim-*.whl"
 step "python -m wkim: people chat" serves "cd /srv; env/bin/python -m wkim"
 finish

@@ -1,6 +1,7 @@
 .PHONY: bare-packages
 bare-packages: $(if $(PACKAGES),,deb wheel) ## people chat through the packages in a fresh Debian (root; PACKAGES=folder)
 	$(call install_deps,$(DEPS_WEB) debootstrap curl iproute2 gcc pkg-config)
+	$(call conda_environment,plain-python,python=3.15 pip)
 	@sh test/bare/packages.sh $(or $(PACKAGES),build/deb build/wheels)
 
 .PHONY: bare

@@ -214,7 +214,7 @@ class Replicas(three.Running, unittest.TestCase):
         nodes = self.serve({"cluster": {"slotCount": SLOTS}}, count=6).nodes
         with self.nothing_is_lost(nodes):
             self.survives(nodes, 1, 0)
-            zones = dict(zip(nodes, ["a", "a", '机房 "b"', '机房 "b"', "c", "c"]))
+            zones = dict(zip(nodes, ["a", "a", '机房 "b"', '机房 "b"', "c", "c"], strict=False))
             for node in nodes[:-1]:
                 reload(node, zone=zones[node])
             srv.eventually(lambda: self.assertIn("node 1006, cluster.zone is missing", command(nodes[0], "status")[1]))

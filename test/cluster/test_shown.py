@@ -12,7 +12,7 @@ from shown import Chat, Listener, check_audiences
 class Shown(three.Running, unittest.TestCase):
     def test_on_every_node_and_after_the_leader_has_died(self) -> None:
         cluster = client_api.serve(self, {"search": {"on": False}, "storage": {"sync": False}})
-        for node, channel_type in zip(cluster.nodes, (2, 1, 2)):
+        for node, channel_type in zip(cluster.nodes, (2, 1, 2), strict=False):
             check_audiences(self, cluster, node, channel_type)
 
         chat = Chat(cluster, 2)

@@ -116,9 +116,9 @@ class Build:
         for name, line in layouts.items():
             fields = fields_of(line)
             values = [f"{field.names[0]}={n}" for n, field in enumerate(fields, 1)]
-            required = [value for value, field in zip(values, fields) if field.kind in REQUIRED]
+            required = [value for value, field in zip(values, fields, strict=True) if field.kind in REQUIRED]
             samples = {"all": values, "none": required}
-            for value, field in zip(values, fields):
+            for value, field in zip(values, fields, strict=True):
                 # These fields may look like their neighbours in "all", or select a format.
                 if field.kind in ("flag", "opt_flag", "tagged", "member") or field.tag:
                     samples[f"only:{field.names[0]}"] = [*required, value]
@@ -127,7 +127,7 @@ class Build:
         records = {name: {"fields": line} for name, line in layouts.items()}
         answers = self.ask("samples", questions)
         assert len(answers) == len(keys)
-        for (name, key), answer in zip(keys, answers):
+        for (name, key), answer in zip(keys, answers, strict=True):
             data, shortest, *lost = answer.split()
             # A member that came later may decode to a default other than 0.
             sampled = {"everything", *(field.names[0] for field in fields_of(layouts[name]))}
@@ -168,7 +168,7 @@ def field_problem(released: list[Field], now: list[Field]) -> str | None:
             return f"{old.kind} {old.names[0]} is gone, or has another kind or name"
     if released[0].kind == "member":
         return None
-    for old, field in zip(released, [field for field in now if field in kept.values()]):
+    for old, field in zip(released, [field for field in now if field in kept.values()], strict=False):
         if field != kept[old]:
             return f"{field.names[0]} has taken the place of {old.names[0]}"
     for field in now:

@@ -51,6 +51,7 @@ archive-test: archive ## people chat through the server archive in an empty root
 	$(call install_deps,python3 iproute2 openssl)
 	@$(call PORTS_TEST,Archive)
 
-wheel-test: wheel ## people chat through the wheel in a root with the glibc, libstdc++ and Python of RHEL 9 (root)
-	$(call conda_environment,old-glibc,sysroot_linux-64=2.34 libstdcxx-ng=11.2 libgcc-ng=11.2 python=3.9)
+wheel-test: wheel ## people chat through the wheel in a root with the glibc and libstdc++ of RHEL 9 (root)
+	$(call conda_environment,old-glibc,sysroot_linux-64=2.34 libstdcxx-ng=11.2 libgcc-ng=11.2 libzlib)
+	$(call conda_environment,plain-python,python=3.15 pip)
 	@$(call PORTS_TEST,Wheel)

@@ -137,8 +137,8 @@ class Wheel(Case):
         (self.dir / "tmp").mkdir()
         shutil.copy(wheel, self.dir)
         node = self.node()
-        inside = self.inside(node, old)
-        python = ["env", "PYTHONPATH=/site", *inside, old / "bin/python"]
+        inside = self.inside(node, BUILD / "plain-python")
+        python = ["env", "PYTHONPATH=/site", *inside, BUILD / "plain-python/bin/python"]
         self.assertEqual(run(*python, "-c", "import os; print(os.confstr('CS_GNU_LIBC_VERSION'))"), "glibc 2.34\n")
         run(*python, "-m", "pip", "--isolated", "install", "--no-index", "--target=/site", f"/{wheel.name}")
         self.assert_serves(node, *inside, "/site/wkim/lib/wkim-server")

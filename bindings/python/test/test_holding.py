@@ -67,7 +67,7 @@ class Holding(Folder):
         async def main(node):
             async with node.hold():
                 while not waits_for_founders(node):
-                    with self.assertRaises(asyncio.TimeoutError):
+                    with self.assertRaises(TimeoutError):
                         await asyncio.wait_for(node.wait_ready(), 0.05)
                 waiting = asyncio.gather(node.wait_ready(LIMIT), node.wait_ready(LIMIT))
                 await node.cluster.proceed()

@@ -107,7 +107,7 @@ class Tasks(Folder):
     async def timed_out(self, reader, pass_on):
         async def read(events):
             pass_on(await asyncio.wait_for(events.__anext__(), LIMIT))
-            with contextlib.suppress(asyncio.TimeoutError):
+            with contextlib.suppress(TimeoutError):
                 await asyncio.wait_for(events.__anext__(), 0.01)
         self.kept = reader()
         await asyncio.create_task(read(self.kept))

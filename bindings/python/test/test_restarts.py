@@ -14,7 +14,7 @@ class Restarts(unittest.TestCase):
     def test_the_next_program_asks_right_after_a_stop_has_begun(self) -> None:
         folder = self.enterContext(tempfile.TemporaryDirectory())
         threads = self.enterContext(concurrent.futures.ThreadPoolExecutor(3))
-        addresses = {number: f"127.0.0.1:{port}" for number, port in zip(NODES, srv.free_ports(3))}
+        addresses = {number: f"127.0.0.1:{port}" for number, port in zip(NODES, srv.free_ports(3), strict=True)}
         nodes = {}
 
         def start(number: int) -> None:

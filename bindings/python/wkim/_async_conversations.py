@@ -28,7 +28,7 @@ def _changes(reply: int) -> tuple[list[Conversation], Page, Coverage]:
 def _positions(channels: Sequence[ChannelPosition]) -> Any:
     out: Any = (_abi.ChannelPosC * len(channels))()
     out.kept = [put(channel.channel_id) for channel in channels]
-    for row, name, channel in zip(out, out.kept, channels):
+    for row, name, channel in zip(out, out.kept, channels, strict=True):
         fit("channel_type", channel.channel_type, ctypes.c_uint8)
         fit("message_seq", channel.message_seq, ctypes.c_uint64)
         row.channel_id, row.channel_type, row.message_seq = name, _kind(channel.channel_type), channel.message_seq

@@ -64,7 +64,7 @@ class Room:
             self._news.clear()
             try:
                 await asyncio.wait_for(self._news.wait(), None if timeout is None else start + timeout - clock())
-            except asyncio.TimeoutError:
+            except TimeoutError:
                 raise Error(Err.ETIMEOUT, f"no message came within {timeout} s") from None
         return self._ready.popleft()
 

@@ -175,7 +175,7 @@ class Answer:
             if not due and reading.done():
                 return
             if not due and time.monotonic() - posted < KEEP_ALIVE_S:
-                with contextlib.suppress(asyncio.TimeoutError):
+                with contextlib.suppress(TimeoutError):
                     await asyncio.wait_for(self._news.wait(), posted + KEEP_ALIVE_S - time.monotonic())
                 continue
             if due or time.monotonic() - heard < SILENCE_S_MAX:

@@ -26,7 +26,7 @@ try:
     from websockets.asyncio.client import ClientConnection, connect
     from websockets.exceptions import WebSocketException
 except ImportError as missing:
-    raise ImportError('wkim.client needs websockets 15 or later: pip install "wkim[client]"') from missing
+    raise ImportError('wkim.client needs websockets 17.4 or later: pip install "wkim[client]"') from missing
 
 __all__ = ["Client", "Gap", "Room", "SyncClient", "SyncRoom"]
 T = TypeVar("T")
@@ -241,7 +241,7 @@ class Client:
             self._news.clear()
             try:
                 await asyncio.wait_for(self._news.wait(), timeout)
-            except asyncio.TimeoutError:
+            except TimeoutError:
                 raise Error(Err.ETIMEOUT, "no message came within %s s" % timeout) from None
         if isinstance(found := self._unread.popleft(), Gap):
             raise found
@@ -309,7 +309,7 @@ class Client:
             self._outbox.put_nowait(text)
         try:
             return _result(method, await asyncio.wait_for(request.response, self._timeout))
-        except asyncio.TimeoutError:
+        except TimeoutError:
             raise Error(Err.ETIMEOUT, "%s got no answer within %g s" % (method, self._timeout)) from None
         finally:
             del self._requests[key]
@@ -338,7 +338,7 @@ class Client:
         for url in self._urls:
             try:
                 return await asyncio.wait_for(self._log_in(url), CONNECT_S)
-            except (OSError, ValueError, WebSocketException, asyncio.TimeoutError, Refused) as error:
+            except (OSError, ValueError, WebSocketException, Refused) as error:
                 if isinstance(error, Refused) and error.reason not in RETRY_REASONS:
                     raise
                 failures.append("%s: %s" % (url, str(error) or "timed out"))

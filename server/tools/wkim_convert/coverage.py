@@ -64,7 +64,7 @@ def apart(days: list[Day]) -> list[Day]:
 
     forwards = ascending([(day.first_ms, day.last_ms) for day in days])
     backwards = ascending([(-day.last_ms, -day.first_ms) for day in reversed(days)])[::-1]
-    return [day for day, a, b in zip(days, forwards, backwards) if a and b]
+    return [day for day, a, b in zip(days, forwards, backwards, strict=False) if a and b]
 
 
 def widened(days: list[Day]) -> list[Day]:

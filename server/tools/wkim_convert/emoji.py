@@ -32,7 +32,7 @@ new 🆕 sos 🆘 up 🆙 top 🔝 soon 🔜 tm ™️ recycle ♻️ red_circle
 arrow_left ⬅️ arrow_right ➡️ arrow_forward ▶️ zero 0️⃣ one 1️⃣ two 2️⃣ three 3️⃣ four 4️⃣ five 5️⃣ six 6️⃣ seven 7️⃣
 eight 8️⃣ nine 9️⃣ keycap_ten 🔟 us 🇺🇸 gb 🇬🇧 uk 🇬🇧 cn 🇨🇳 de 🇩🇪 es 🇪🇸 fr 🇫🇷 it 🇮🇹 jp 🇯🇵 kr 🇰🇷
 """.split()
-COMMON = dict(zip(TABLE[::2], TABLE[1::2]))
+COMMON = dict(zip(TABLE[::2], TABLE[1::2], strict=True))
 FIRST_TONE, FIRST_FLAG_LETTER = 0x1F3FB, 0x1F1E6
 
 

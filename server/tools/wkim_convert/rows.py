@@ -181,7 +181,7 @@ class File:
                     if list(given.keys()) != keys:
                         names = self.checked_names(list(given))
                         keys = list(given)
-                    yield {name: cell_of(name, v) for name, v in zip(names, given.values()) if name in self.known}
+                    yield {name: cell_of(name, v) for name, v in zip(names, given.values(), strict=False) if name in self.known}
                 except Unreadable as error:
                     yield error
                 except (ValueError, AttributeError, RecursionError):

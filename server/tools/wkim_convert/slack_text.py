@@ -105,7 +105,7 @@ class Texts:
         text = LITERAL.sub(set_aside, text_in(markup))
         for style in STYLES:
             text = style.sub(r"\1", text)
-        return "".join(unescaped(part) + literal for part, literal in zip(text.split("\x00"), [*literals, ""]))
+        return "".join(unescaped(part) + literal for part, literal in zip(text.split("\x00"), [*literals, ""], strict=False))
 
     def element(self, item: Object) -> str:
         """A block, or a part of one."""

@@ -198,4 +198,4 @@ class Table:
         part_ids = (own, f"{own}.file") if own else (None, None)
         self.history.add_parts([Message(chat, microseconds, number, part_id, root if root not in ("", own) else None, sender,
                                         content, marks_of(file=file) if file else None, line)
-                                for part_id, (content, file) in zip(part_ids, contents)])
+                                for part_id, (content, file) in zip(part_ids, contents, strict=False)])

@@ -72,7 +72,7 @@ def faulty_pages(old: Exports, export: int, size: int) -> list[tuple[str, str | 
             return []
         if position % size == 0:
             ends.append(key)
-    return list(zip(ends, [*ends[1:], None]))
+    return list(zip(ends, [*ends[1:], None], strict=False))
 
 
 def without_history(old: Exports) -> Iterator[tuple[Channel, bool]]:

@@ -104,7 +104,7 @@ class Exports:
         self.rows_read: Counter[str] = Counter()
         self.unused_fields: dict[str, set[str]] = defaultdict(set)
         manifests = [self.manifest(folder) for folder in folders]
-        for folder, manifest in zip(folders, manifests):
+        for folder, manifest in zip(folders, manifests, strict=True):
             if manifest["hash_slot_count"] != manifests[0]["hash_slot_count"]:
                 raise ValueError(f"{folder} has another hash_slot_count than {folders[0]}")
         self.done, self.total = 0, sum(f["rows"] for m in manifests for f in m["files"] if f["kind"] in KINDS)

@@ -9,6 +9,7 @@ import ipaddress
 import json
 import posixpath
 import re
+import tomllib
 from collections import defaultdict
 from collections.abc import Callable, Iterator
 from pathlib import Path
@@ -188,8 +189,6 @@ class Settings:
 
 
 def convert(source: Path, out: Path, report: Report) -> None:
-    import tomllib  # here, so that `data` also runs before Python 3.11
-
     keys = key_table()
     try:
         old = dict(flatten(tomllib.loads(source.read_text(encoding="utf-8-sig"))))

@@ -82,7 +82,7 @@ class _Connection(APNsTLSClientProtocol):
     async def _wait(self) -> None:
         try:
             await asyncio.wait_for(self._progress.wait(), TIMEOUT_S)
-        except asyncio.TimeoutError:
+        except TimeoutError:
             self.transport.abort()
             raise
 
@@ -92,7 +92,7 @@ class _Connection(APNsTLSClientProtocol):
             waiting.set_exception(error)
 
     def _give_up(self, notification_id: str) -> None:
-        self._fail(notification_id, asyncio.TimeoutError())
+        self._fail(notification_id, TimeoutError())
         self.transport.abort()  # a silent connection would take all later requests too
 
     def _on_reset(self, event: Any) -> None:

@@ -62,7 +62,7 @@ class Source(abc.ABC):
             return None
         badge = {"badge": await self.total(uid)} if "badge" in device else {}
         now = await self.registration(device)  # last, so that it is the freshest answer
-        title = {key: device[key] for key in ("title", "sender_name") if key in device}
+        title: dict[str, Any] = {key: device[key] for key in ("title", "sender_name") if key in device}
         return ({**now, **badge, **title}, payload) if now else None
 
 

@@ -78,8 +78,9 @@ def camel(name):
 def enums(text):
     for tag, body in re.findall(r"enum (wkim_\w+) \{(.*?)\}", text, flags=re.S):
         members = re.findall(r"(WKIM_\w+) = (0x[0-9a-fA-F]+|-?\d+)", body)
-        common = os.path.commonprefix([m for m, _ in members]) if len(members) > 1 else members[0][0]
-        common = common[:common.rindex("_") + 1]
+        common = members[0][0].rpartition("_")[0] + "_"
+        while not all(m.startswith(common) for m, _ in members):
+            common = common[:-1].rpartition("_")[0] + "_"
         yield "\n\nclass %s(enum.IntEnum):\n%s\n" % (
             camel(tag), "\n".join("    %s = %s" % (m[len(common):], v) for m, v in members))
     for name, value in re.findall(r"#define WKIM_(\w+) \(?(-?\d+)u?\)?\s*$", text, flags=re.M):

@@ -350,7 +350,7 @@ class Native:
     def advance(self, wait_ms: int) -> bool:
         """After begin: whether clients can be served.  EAGAIN: the node must be made anew."""
         with self, self.lock:
-            code = LIB.wkim_node_wait_ready(self.address, wait_ms)
+            code: int = LIB.wkim_node_wait_ready(self.address, wait_ms)
         if code not in (Err.OK, Err.ETIMEOUT):
             raise Error(code, "the node will not be ready: " + LIB.wkim_strerror(code).decode())
         self.serves |= code == Err.OK

@@ -144,9 +144,7 @@ func (e *events) backlog(last int64) (b backlog) {
 func (e *events) readerState(b backlog, last int64, given time.Duration) (C.int, time.Duration) {
 	p := &e.progress
 	streaming, active := p.streams.state()
-	if given > active {
-		active = given
-	}
+	active = max(active, given)
 	answers := p.handles(last) || p.answering.Load() > 0 || streaming && p.hadReader.Load()
 	switch {
 	case answers || b.moving && !b.held:

@@ -64,7 +64,6 @@ func TestCloseWaitsForAnAnswer(t *testing.T) {
 		}},
 	}
 	for _, bot := range bots {
-		bot := bot
 		t.Run(bot.name, func(t *testing.T) {
 			t.Parallel()
 			node := startSmall(t, wkim.Options{})

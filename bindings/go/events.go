@@ -254,15 +254,13 @@ func pass[T any](ctx context.Context, r *reader, e *events, out chan<- T, keep f
 // passRest returns how many were not taken.
 func passRest[T any](ctx context.Context, rest []T, out chan<- T) int {
 	for taken := true; taken && len(rest) > 0 && ctx.Err() == nil; {
-		late := time.NewTimer(patience)
 		select {
 		case out <- rest[0]:
 			rest = rest[1:]
 		case <-ctx.Done():
-		case <-late.C:
+		case <-time.After(patience):
 			taken = false
 		}
-		late.Stop()
 	}
 	return len(rest)
 }

@@ -15,9 +15,8 @@ const longAnswer = 2200 * time.Millisecond // more than a reader gets that shows
 
 func pool(size int, work func()) *sync.WaitGroup {
 	var workers sync.WaitGroup
-	workers.Add(size)
 	for i := 0; i < size; i++ {
-		go func() { defer workers.Done(); work() }()
+		workers.Go(work)
 	}
 	return &workers
 }
@@ -45,7 +44,6 @@ func closeBesidePool[T any](t *testing.T, node *wkim.Node, events <-chan T, caus
 func TestAPoolOnAnyChannelAnswersAtClose(t *testing.T) {
 	ctx := context.Background()
 	for _, kind := range []string{"Messages", "Events", "Changes"} {
-		kind := kind
 		t.Run(kind, func(t *testing.T) {
 			t.Parallel()
 			node := startSmall(t, wkim.Options{})
@@ -86,7 +84,6 @@ func TestASlowPoolGetsMoreTimeAtClose(t *testing.T) {
 
 func TestCloseWaitsForHandlers(t *testing.T) {
 	for _, size := range []int{1, 4} {
-		size := size
 		t.Run(fmt.Sprint(size, " workers"), func(t *testing.T) {
 			t.Parallel()
 			ctx, node := start(t)

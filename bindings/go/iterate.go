@@ -2,13 +2,14 @@ package wkim
 
 import (
 	"context"
+	"iter"
 	"time"
 )
 
 const itemsPerPage = 100
 
 // items calls read with each position that it has returned, until that is the zero value.
-func items[T any, P comparable](first P, read func(P) ([]T, P, error)) func(yield func(T, error) bool) {
+func items[T any, P comparable](first P, read func(P) ([]T, P, error)) iter.Seq2[T, error] {
 	return func(yield func(T, error) bool) {
 		var none T
 		var end P
@@ -31,8 +32,8 @@ func items[T any, P comparable](first P, read func(P) ([]T, P, error)) func(yiel
 }
 
 // AllMembers yields a whole list by rising uid. Like the other iterators, it reads page by page, and an
-// error is its last item. From Go 1.23 on, range over it; before that, call it with a function.
-func (n *Node) AllMembers(ctx context.Context, c Channel, of List) func(yield func(Member, error) bool) {
+// error is its last item.
+func (n *Node) AllMembers(ctx context.Context, c Channel, of List) iter.Seq2[Member, error] {
 	return items("", func(after string) ([]Member, string, error) { return n.Members(ctx, c, of, after, itemsPerPage) })
 }
 
@@ -45,16 +46,16 @@ type HistoryScan struct {
 }
 
 // AllHistory yields the messages of a channel.
-func (n *Node) AllHistory(ctx context.Context, c Channel, s HistoryScan) func(yield func(*Message, error) bool) {
+func (n *Node) AllHistory(ctx context.Context, c Channel, s HistoryScan) iter.Seq2[*Message, error] {
 	return s.items(func(r Range) ([]*Message, error) { return n.History(ctx, c, r) })
 }
 
 // AllHistory is Node.AllHistory with the user as HistoryScan.As.
-func (v Viewer) AllHistory(ctx context.Context, c Channel, s HistoryScan) func(yield func(*Message, error) bool) {
+func (v Viewer) AllHistory(ctx context.Context, c Channel, s HistoryScan) iter.Seq2[*Message, error] {
 	return s.items(func(r Range) ([]*Message, error) { return v.History(ctx, c, r) })
 }
 
-func (s HistoryScan) items(read func(Range) ([]*Message, error)) func(yield func(*Message, error) bool) {
+func (s HistoryScan) items(read func(Range) ([]*Message, error)) iter.Seq2[*Message, error] {
 	first := s.After + 1
 	if s.NewestFirst {
 		first = 0
@@ -79,14 +80,14 @@ func (s HistoryScan) items(read func(Range) ([]*Message, error)) func(yield func
 
 // AllConversations yields uid's conversations, in an order that new messages do not change.
 // ErrAgain: one cannot be read now.
-func (n *Node) AllConversations(ctx context.Context, uid string) func(yield func(ConversationDetail, error) bool) {
+func (n *Node) AllConversations(ctx context.Context, uid string) iter.Seq2[ConversationDetail, error] {
 	return items("", func(cursor string) ([]ConversationDetail, string, error) {
 		return liveConversations(n.listConversations(ctx, uid, time.Time{}, cursor, itemsPerPage, nil, 0))
 	})
 }
 
 // AllConversations is Node.AllConversations for the user.
-func (v Viewer) AllConversations(ctx context.Context) func(yield func(ConversationDetail, error) bool) {
+func (v Viewer) AllConversations(ctx context.Context) iter.Seq2[ConversationDetail, error] {
 	return items("", func(cursor string) ([]ConversationDetail, string, error) {
 		return liveConversations(v.node.listConversations(ctx, v.uid, time.Time{}, cursor, itemsPerPage, nil, 1))
 	})

@@ -55,6 +55,7 @@ func TestAReportReachesHandlerAndWebhookAndItsSenderIsErased(t *testing.T) {
 	same(t, health.Ready && health.Verdict != "", true)
 }
 
+// namesOf takes and calls an iterator as a plain function, as programs written for 0.9.0 do.
 func namesOf[T any](items func(func(T, error) bool), name func(T) string) (names []string) {
 	items(func(item T, err error) bool {
 		names = append(names, name(ok(item, err)))

@@ -4,6 +4,7 @@ package wkim
 import "C"
 
 import (
+	"iter"
 	"sync"
 	"time"
 )
@@ -11,9 +12,8 @@ import (
 // StoreReader reads the data directory of a stopped node, or a backup, in constant memory. It never
 // changes the data. No node can start on the directory until Close.
 //
-// Its listing methods return iterators. Range over them (Go 1.23), or call them with a function that
-// returns false to stop. An error is yielded once and ends the iteration. An empty id or the zero
-// Channel selects everything; a person channel is named by both users, as "alice@bob".
+// Its listing methods return iterators. An error is yielded once and ends the iteration. An empty id
+// or the zero Channel selects everything; a person channel is named by both users, as "alice@bob".
 type StoreReader struct {
 	BackupTime    time.Time // zero for a data directory
 	Slots         int       // that can be read; a member of a large cluster holds only some
@@ -68,7 +68,7 @@ func (s *StoreReader) closeCursor(cursor *C.wkim_store_cursor) {
 }
 
 func iterate[T any](s *StoreReader, kind C.int, id string, channelType C.uint8_t,
-	read func(*C.wkim_store_cursor) T) func(func(T, error) bool) {
+	read func(*C.wkim_store_cursor) T) iter.Seq2[T, error] {
 	return func(yield func(T, error) bool) {
 		var a arguments
 		defer a.free()
@@ -102,7 +102,7 @@ type StoredChannel struct {
 }
 
 // Channels iterates over all channels.
-func (s *StoreReader) Channels() func(yield func(StoredChannel, error) bool) {
+func (s *StoreReader) Channels() iter.Seq2[StoredChannel, error] {
 	return iterate(s, C.WKIM_STORE_CHANNELS, "", 0, func(cursor *C.wkim_store_cursor) StoredChannel {
 		c := C.wkim_store_cursor_channel(cursor)
 		return StoredChannel{Channel: Channel{text(c.channel_id), ChannelType(c.channel_type)},
@@ -119,7 +119,7 @@ type StoredMember struct {
 }
 
 // Members iterates over the three lists of a channel.
-func (s *StoreReader) Members(c Channel) func(yield func(StoredMember, error) bool) {
+func (s *StoreReader) Members(c Channel) iter.Seq2[StoredMember, error] {
 	return iterate(s, C.WKIM_STORE_MEMBERS, c.ID, c.kind(), func(cursor *C.wkim_store_cursor) StoredMember {
 		m := C.wkim_store_cursor_member(cursor)
 		return StoredMember{Member: Member{text(m.uid), timeOf(m.created_ms)},
@@ -128,14 +128,14 @@ func (s *StoreReader) Members(c Channel) func(yield func(StoredMember, error) bo
 }
 
 // Messages iterates over the messages of a channel, oldest first.
-func (s *StoreReader) Messages(c Channel) func(yield func(*Message, error) bool) {
+func (s *StoreReader) Messages(c Channel) iter.Seq2[*Message, error] {
 	return iterate(s, C.WKIM_STORE_MESSAGES, c.ID, c.kind(), func(cursor *C.wkim_store_cursor) *Message {
 		return readMessage(C.wkim_store_cursor_message(cursor))
 	})
 }
 
 // Users iterates over the uids that were ever given a token.
-func (s *StoreReader) Users() func(yield func(string, error) bool) {
+func (s *StoreReader) Users() iter.Seq2[string, error] {
 	return iterate(s, C.WKIM_STORE_USERS, "", 0, func(cursor *C.wkim_store_cursor) string {
 		return text(C.wkim_store_cursor_user(cursor).uid)
 	})
@@ -151,7 +151,7 @@ type StoredConversation struct {
 }
 
 // Conversations iterates over the conversations of a user.
-func (s *StoreReader) Conversations(uid string) func(yield func(StoredConversation, error) bool) {
+func (s *StoreReader) Conversations(uid string) iter.Seq2[StoredConversation, error] {
 	return iterate(s, C.WKIM_STORE_CONVERSATIONS, uid, 0, func(cursor *C.wkim_store_cursor) StoredConversation {
 		c := C.wkim_store_cursor_conversation(cursor)
 		return StoredConversation{UID: text(c.uid), Channel: Channel{text(c.channel_id), ChannelType(c.channel_type)},
@@ -161,7 +161,7 @@ func (s *StoreReader) Conversations(uid string) func(yield func(StoredConversati
 }
 
 // Records iterates over the records of a partition, in key order.
-func (s *StoreReader) Records(partition string) func(yield func(Record, error) bool) {
+func (s *StoreReader) Records(partition string) iter.Seq2[Record, error] {
 	return iterate(s, C.WKIM_STORE_RECORDS, partition, 0, func(cursor *C.wkim_store_cursor) Record {
 		return readRecord(C.wkim_store_cursor_record(cursor))
 	})

@@ -2,16 +2,16 @@ package wkim_test
 
 import (
 	"context"
+	"iter"
 	"testing"
 
 	"wkim"
 )
 
-func collect[T any](items func(func(T, error) bool)) (all []T, err error) {
-	items(func(item T, failed error) bool {
+func collect[T any](items iter.Seq2[T, error]) (all []T, err error) {
+	for item, failed := range items {
 		all, err = append(all, item), failed
-		return true
-	})
+	}
 	return all, err
 }
 

@@ -85,7 +85,6 @@ func TestTheRobotOfTheReadmeAnswersAPublishedSDK(t *testing.T) {
 	for _, port := range []string{"5100", "5200"} { // a listener on all interfaces would answer at this address too
 		is(t, errorOf(net.Dial("tcp", "127.0.0.2:"+port)), syscall.ECONNREFUSED)
 	}
-	t.Setenv("GODEBUG", "") // say.mjs runs esbuild, a program of a newer Go that refuses cgocheck=2
 	said, err := exec.CommandContext(ctx, "node", "../../test/sdk/say.mjs", "ws://127.0.0.1:5200", "alice", "robot",
 		"hello", "to the casino", "bye").CombinedOutput()
 	same(t, []any{string(said), err}, []any{"You said: hello\nrefused with reason 11\nYou said: bye\n", nil})

@@ -4,6 +4,7 @@ import (
 	"context"
 	"io"
 	"log"
+	"maps"
 	"net"
 	"reflect"
 	"runtime"
@@ -17,9 +18,7 @@ import (
 func startOnFreePorts(ctx context.Context, t *testing.T, o wkim.Options) *wkim.Service {
 	config := map[string]string{"rootDir": t.TempDir(), "addr": anyPort[0], "wsAddr": "ws://127.0.0.1:0",
 		"httpAddr": "127.0.0.1:0", "manager.on": "false", "managerToken": "secret", "cluster.slotCount": "4"}
-	for key, value := range o.Config {
-		config[key] = value
-	}
+	maps.Copy(config, o.Config)
 	o.Config, o.Log = config, log.New(io.Discard, "", 0)
 	service := ok(wkim.StartService(ctx, wkim.ServiceOptions{Options: o}))
 	t.Cleanup(func() { must(t, service.Close()) })

@@ -3,6 +3,7 @@ package wkim_test
 import (
 	"context"
 	"fmt"
+	"maps"
 	"os"
 	"strings"
 	"testing"
@@ -20,7 +21,6 @@ type starter struct {
 // forNodeAndService runs a test with both kinds of start. Its begin takes a data directory and keys.
 func forNodeAndService(t *testing.T, test func(context.Context, *testing.T, func(context.Context, string, map[string]string) starter)) {
 	for _, kind := range []string{"node", "service"} {
-		kind := kind
 		t.Run(kind, func(t *testing.T) {
 			t.Parallel()
 			ctx, cancel := context.WithTimeout(context.Background(), time.Minute)
@@ -30,9 +30,7 @@ func forNodeAndService(t *testing.T, test func(context.Context, *testing.T, func
 				if o.DataDir = dir; kind == "node" {
 					o.Config, o.Listen = map[string]string{}, anyPort
 				}
-				for key, value := range keys {
-					o.Config[key] = value
-				}
+				maps.Copy(o.Config, keys)
 				if kind == "node" {
 					starting := wkim.StartAsync(ctx, o.Options)
 					s = starter{starting.Node, starting.Wait, starting.Close}

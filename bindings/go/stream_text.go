@@ -80,8 +80,8 @@ func eventPayload(payload jsonFields) []byte {
 }
 
 func refusedAs(err error, refusal string) bool {
-	var failed *Error
-	return errors.As(err, &failed) && failed.Refusal == refusal
+	failed, ok := errors.AsType[*Error](err)
+	return ok && failed.Refusal == refusal
 }
 
 // uncheckable means that the lane has another writer.

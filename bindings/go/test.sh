@@ -10,9 +10,8 @@ export SAY="$build/say"
 (cd "$root/test/sdk/go" && go build -mod=readonly -o "$SAY" ./say)
 sh "$root/test/sdk/npm.sh"
 go vet ./... && (cd "$root/test/perf/overhead" && go vet sends.go) || exit 1
-# The full check of pointers that cross to C; before Go 1.21 it had another name.
+# The full check of pointers that cross to C.
 pointers=GOEXPERIMENT=cgocheck2
-case $(go env GOVERSION) in go1.19* | go1.20*) pointers=GODEBUG=cgocheck=2 ;; esac
 rc=0
 sh "$root/test/network.sh" env "$pointers" go test -race -count=1 -timeout 900s -v "$@" . >"$build/log" 2>&1 || rc=$?
 (cd client && go mod download && sh "$root/test/network.sh" env "$pointers" go test -race -count=1 -timeout 900s -v "$@" .) \

@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"log"
+	"maps"
 	"net"
 	"os"
 	"regexp"
@@ -27,9 +28,7 @@ func startWith(t *testing.T, o wkim.Options) (context.Context, *wkim.Node) {
 	t.Cleanup(cancel)
 	// Most clients of these tests have no token. A test of tokens turns them on.
 	config := map[string]string{"tokenAuthOn": "false"}
-	for key, value := range o.Config {
-		config[key] = value
-	}
+	maps.Copy(config, o.Config)
 	o.DataDir, o.Config = t.TempDir(), config
 	node, err := open(ctx, t, o)
 	must(t, err)

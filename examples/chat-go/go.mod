@@ -1,9 +1,9 @@
 module chat
 
-go 1.19
+go 1.27
 
 require (
-	golang.org/x/crypto v0.24.0
+	golang.org/x/crypto v0.62.0
 	wkim v0.0.0
 )
 

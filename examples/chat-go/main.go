@@ -208,7 +208,7 @@ func env(name, fallback string) string {
 func run(ctx context.Context) error {
 	keys := map[string]string{"tokenAuthOn": "false"} // admit checks our tokens, in place of those that the node would store
 	node, err := wkim.StartService(ctx, wkim.ServiceOptions{ConfigFile: env("CHAT_CONFIG", "wk.yaml"),
-		Environment: true, Options: wkim.Options{Config: keys, OnLogin: admit, Hooks: wkim.Hooks{Offline: push}}})
+		Environment: true, Config: keys, OnLogin: admit, Hooks: wkim.Hooks{Offline: push}})
 	if err != nil {
 		return err
 	}

@@ -14,11 +14,11 @@ import (
 // disk is what a node has stored: a log and hard state, members that never change.
 type disk struct {
 	*raft.MemoryStorage
-	members pb.ConfState
+	members *pb.ConfState
 	applied uint64
 }
 
-func (d *disk) InitialState() (pb.HardState, pb.ConfState, error) {
+func (d *disk) InitialState() (*pb.HardState, *pb.ConfState, error) {
 	hard, _, err := d.MemoryStorage.InitialState()
 	return hard, d.members, err
 }
@@ -33,7 +33,7 @@ type member struct {
 type etcd struct {
 	nodes []member // by id
 	cut   map[[2]uint64]bool
-	queue []pb.Message
+	queue []*pb.Message
 }
 
 func must(err error) {
@@ -44,7 +44,7 @@ func must(err error) {
 
 func newEtcd(n uint64) *etcd {
 	e := &etcd{nodes: make([]member, n+1), cut: map[[2]uint64]bool{}}
-	var all pb.ConfState
+	all := new(pb.ConfState)
 	for i := uint64(1); i <= n; i++ {
 		all.Voters = append(all.Voters, i)
 	}
@@ -79,12 +79,12 @@ func (e *etcd) settle(id uint64) {
 		}
 		must(m.disk.Append(rd.Entries))
 		for _, msg := range rd.Messages {
-			if !e.cut[[2]uint64{msg.From, msg.To}] {
+			if !e.cut[[2]uint64{msg.GetFrom(), msg.GetTo()}] {
 				e.queue = append(e.queue, msg)
 			}
 		}
 		if n := len(rd.CommittedEntries); n > 0 {
-			m.disk.applied = rd.CommittedEntries[n-1].Index
+			m.disk.applied = rd.CommittedEntries[n-1].GetIndex()
 		}
 		m.core.Advance(rd)
 	}
@@ -129,9 +129,9 @@ func (e *etcd) do(what string, a, b uint64, text string) {
 func (e *etcd) run() {
 	for i := 0; i < len(e.queue); i++ {
 		msg := e.queue[i]
-		if core := e.nodes[msg.To].core; core != nil && !e.cut[[2]uint64{msg.From, msg.To}] {
+		if core := e.nodes[msg.GetTo()].core; core != nil && !e.cut[[2]uint64{msg.GetFrom(), msg.GetTo()}] {
 			_ = core.Step(msg)
-			e.settle(msg.To)
+			e.settle(msg.GetTo())
 		}
 	}
 	e.queue = e.queue[:0]
@@ -159,14 +159,14 @@ func (e *etcd) show(id uint64) string {
 		entries, err := m.disk.Entries(1, last+1, 1<<62)
 		must(err)
 		for _, entry := range entries {
-			hash = (hash ^ entry.Term<<8) * prime
+			hash = (hash ^ entry.GetTerm()<<8) * prime
 			for _, b := range entry.Data {
 				hash = (hash ^ uint64(b)) * prime
 			}
 		}
 	}
 	line := fmt.Sprintf("%d %s term %d vote %d leader %d commit %d last %d log %016x", id,
-		roles[s.RaftState], s.Term, s.Vote, s.Lead, s.Commit, last, hash)
+		roles[s.RaftState], s.GetTerm(), s.GetVote(), s.Lead, s.GetCommit(), last, hash)
 	for i := uint64(1); s.RaftState == raft.StateLeader && i < uint64(len(e.nodes)); i++ {
 		line += fmt.Sprintf(" %d:%d", i, s.Progress[i].Match)
 	}

@@ -43,13 +43,10 @@ type conversation struct {
 }
 
 func (c conversation) newest() uint64 {
-	switch {
-	case c.LastMessage != nil:
+	if c.LastMessage != nil {
 		return c.LastMessage.Seq
-	case c.DeletedTo > c.ReadSeq:
-		return c.DeletedTo
 	}
-	return c.ReadSeq
+	return max(c.DeletedTo, c.ReadSeq)
 }
 
 type historyPage struct {

@@ -5,7 +5,7 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
-	"math/rand"
+	"math/rand/v2"
 	"time"
 
 	"github.com/gorilla/websocket"
@@ -55,9 +55,8 @@ func (f frame) failure() error {
 
 // isFinal reports whether another login would be refused too.
 func isFinal(err error) bool {
-	var reason Reason
-	return errors.As(err, &reason) && reason != ReasonTokenQuery && reason != ReasonSystemError &&
-		reason != ReasonRateLimit
+	reason, ok := errors.AsType[Reason](err)
+	return ok && reason != ReasonTokenQuery && reason != ReasonSystemError && reason != ReasonRateLimit
 }
 
 func (c *Client) logIn(ctx context.Context, url string) (conn *websocket.Conn, err error) {
@@ -127,7 +126,7 @@ func backOff(ctx context.Context, tried int) bool {
 	if tried < 7 {
 		pause = 50 * time.Millisecond << tried
 	}
-	return sleep(ctx, pause-time.Duration(rand.Int63n(int64(pause/2))))
+	return sleep(ctx, pause-rand.N(pause/2))
 }
 
 func (c *Client) reconnect(ctx context.Context) (*websocket.Conn, error) {

@@ -9,7 +9,7 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
-	"math/rand"
+	"math/rand/v2"
 	"net/http"
 	"strings"
 	"sync/atomic"
@@ -33,7 +33,7 @@ type turns struct {
 
 // pause waits for batchInterval and a random part of most. It returns false if ctx ends first.
 func pause(ctx context.Context, most time.Duration) bool {
-	return sleep(ctx, batchInterval+time.Duration(rand.Int63n(int64(most))))
+	return sleep(ctx, batchInterval+rand.N(most))
 }
 
 // begin sends the opening message, and repeats it while the server is busy. It does not wait for a

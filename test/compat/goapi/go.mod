@@ -1,5 +1,7 @@
 module goapi
 
-go 1.19
+go 1.27
 
-require golang.org/x/exp v0.0.0-20230321023759-10a507213a29
+require golang.org/x/exp v0.0.0-20261211212107-2c960c75c82f
+
+require golang.org/x/tools v0.54.0 // indirect

@@ -12,6 +12,8 @@ import (
 	"io"
 	"log"
 	"os"
+	"regexp"
+	"slices"
 
 	"golang.org/x/exp/apidiff"
 )
@@ -25,11 +27,26 @@ func load(file string) *types.Package {
 	return pkg
 }
 
+var (
+	changedType = regexp.MustCompile(`: changed from (.*) to (.*)$`)
+	namedResult = regexp.MustCompile(`\) iter\.Seq2\[(.*)\]$`)
+)
+
+// onlyNamesAnIterator reports whether a function now returns as iter.Seq2 what it returned as the
+// underlying type. Its callers still compile, because each type is assignable to the other.
+func onlyNamesAnIterator(change apidiff.Change) bool {
+	found := changedType.FindStringSubmatch(change.Message)
+	return found != nil && namedResult.MatchString(found[2]) &&
+		found[1] == namedResult.ReplaceAllString(found[2], ") func(yield func($1) bool)")
+}
+
 func main() {
 	if len(os.Args) != 3 {
 		log.Fatal("usage: goapi OLD NEW")
 	}
-	if err := apidiff.Changes(load(os.Args[1]), load(os.Args[2])).TextIncompatible(os.Stdout, false); err != nil {
+	report := apidiff.Changes(load(os.Args[1]), load(os.Args[2]))
+	report.Changes = slices.DeleteFunc(report.Changes, onlyNamesAnIterator)
+	if err := report.TextIncompatible(os.Stdout, false); err != nil {
 		log.Fatal(err)
 	}
 }

@@ -1,6 +1,6 @@
 module wkim.test/gosdk
 
-go 1.19
+go 1.27
 
 require (
 	github.com/WuKongIM/WuKongIMGoProto v1.0.0
@@ -8,8 +8,8 @@ require (
 )
 
 require (
-	github.com/google/uuid v1.3.0 // indirect
+	github.com/google/uuid v1.6.0 // indirect
 	github.com/pkg/errors v0.9.1 // indirect
-	go.uber.org/atomic v1.11.0 // indirect
-	golang.org/x/crypto v0.11.0 // indirect
+	go.uber.org/atomic v1.12.0 // indirect
+	golang.org/x/crypto v0.62.0 // indirect
 )

@@ -1,6 +1,6 @@
 module moderator
 
-go 1.19
+go 1.27
 
 require wkim v0.0.0
 

@@ -1,6 +1,6 @@
 module caller
 
-go 1.19
+go 1.27
 
 require wkim v0.0.0
 

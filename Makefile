@@ -81,8 +81,8 @@ DEPS_BUILD := gcc g++ make pkg-config libc6-dev libevent-dev libnghttp2-dev libw
 	libprotobuf-c-dev protobuf-c-compiler libjansson-dev libssl-dev libcurl4-openssl-dev libyaml-dev libcjose-dev libsqlite3-dev libutf8proc-dev zlib1g-dev libjemalloc-dev
 DEPS_TEST := python3-jwt python3-cryptography iproute2 abigail-tools libcmocka-dev python3 openssl
 DEPS_WEB := $(if $(shell command -v npm),,nodejs npm) ca-certificates
-DEPS_SDK := $(if $(shell command -v go),,golang-go) python3-pip
-DEPS_RUST = $(if $(shell PATH=$$PATH:$$HOME/.cargo/bin cargo -V 2>/dev/null | awk -F. '$$2 >= 86'),,cargo-web)
+# Debian's Go and Rust are too old for the suites: see CONTRIBUTING.md.
+DEPS_SDK := python3-pip
 DEPS_GUIDES := systemd-container
 DEPS_FUZZ := clang-22 libclang-rt-22-dev
 DEPS_BROWSER := $(if $(CHROMIUM),,chromium) iproute2 fonts-noto-color-emoji

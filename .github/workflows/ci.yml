@@ -60,4 +60,9 @@ jobs:
           init-shell: none
           generate-run-shell: false
           post-cleanup: none
+      - uses: dtolnay/rust-toolchain@master
+        with:
+          toolchain: "1.100"
+      - name: Install CMake
+        run: micromamba create -y -q -p /opt/cmake -c conda-forge cmake=4.4 && ln -s /opt/cmake/bin/cmake /usr/local/bin/
       - run: .ci/run ${{ matrix.arguments }}

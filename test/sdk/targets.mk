@@ -1,10 +1,10 @@
 .PHONY: sdk
 sdk: all web ## published client SDKs against a real server
-	$(call install_deps,$(DEPS_TEST) $(DEPS_WEB) $(DEPS_SDK) $(DEPS_RUST) nginx)
+	$(call install_deps,$(DEPS_TEST) $(DEPS_WEB) $(DEPS_SDK) nginx)
 	@sh test/suites.sh "sh test/sdk/run.sh" "sh test/sdk/run.sh defaults"
 
 .PHONY: generated-clients
 generated-clients: server ## Java and TypeScript clients of openapi-generator, and the Spring Boot example
-	$(call install_deps,$(DEPS_WEB) $(if $(shell command -v javac),,default-jdk-headless) maven)
+	$(call install_deps,$(DEPS_WEB))
 	@sh test/sdk/npm.sh
 	@sh test/suites.sh "node test/sdk/run.mjs generated"

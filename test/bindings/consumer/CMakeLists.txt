@@ -1,4 +1,4 @@
-cmake_minimum_required(VERSION 3.19)
+cmake_minimum_required(VERSION 4.4)
 project(consumer C CXX)
 
 foreach(unsuitable 99 0.0...<0.2)

@@ -23,7 +23,7 @@ def _base64(text: str) -> bytes:
     """Takes both alphabets, and returns nothing for other text."""
     text = "".join(text.split()).strip("\"'").rstrip("=")
     try:
-        return base64.b64decode(text + "=" * (-len(text) % 4), "-_", validate=True)
+        return base64.b64decode(text.replace("-", "+").replace("_", "/") + "=" * (-len(text) % 4), validate=True)
     except ValueError:
         return b""
 

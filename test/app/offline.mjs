@@ -388,6 +388,27 @@ async function observing() {
     const { stdout } = await promisify(execFile)(process.execPath, ['--input-type=module', '-e', program], { cwd: example, timeout: 60000 });
     assert.match(stdout, /closed/);
   });
+  // The other tests give the SDK the package `ws`, whose frames they can watch.
+  await check("Node.js's own WebSocket connects again after a failed handshake and after a cut", async () => {
+    const program = `import { createRequire } from 'node:module'; import net from 'node:net'; import { install } from 'wkim-client';
+      const sockets = [];
+      const relay = net.createServer((near) => {
+        if (sockets.push(near.on('error', () => {})) === 1) return near.destroy();
+        near.pipe(net.connect(${new URL(server.ws).port}, '127.0.0.1').on('error', () => {}).unref()).pipe(near);
+      });
+      await new Promise((done) => relay.listen(0, '127.0.0.1', done));
+      console.log = () => {};
+      const chat = install(createRequire(${JSON.stringify(example)})('wukongimjssdk'), { url: 'http://127.0.0.1:5400',
+        wsUrl: 'ws://127.0.0.1:' + relay.address().port, uid: 'cut', token: '${await server.token('cut', 1)}' });
+      chat.on('connection', ({ state }) => console.info(state));
+      chat.on('synced', () => {
+        if (sockets.length === 2) return sockets[1].resetAndDestroy();
+        chat.close();
+        relay.close();
+      });`;
+    const { stdout } = await promisify(execFile)(process.execPath, ['--input-type=module', '-e', program], { cwd: example, timeout: 60000 });
+    same(stdout.match(/^(waiting|online)$/gm), ['waiting', 'online', 'waiting', 'online']);
+  });
   await check('an app without the cache does not load its code', async () => {
     const { metafile } = await createRequire(path.join(repository, 'test/sdk/'))('esbuild').build(
       { stdin: { contents: "export * from 'wkim-client';", resolveDir: example }, bundle: true, write: false, metafile: true });

@@ -126,6 +126,7 @@ async function attaching({ server, bucket, context, newPage, signIn, accessible 
     await page.press('#compose', 'Enter');
     await eventually(names, ['minutes.txt', 'video.mp4', 'notes.txt', 'pasted.bin']);
     await eventually(() => page.locator('.progress:visible, .dropping').count(), 0);
+    await eventually(() => savedFiles(page), 0); // A page that is left before that leaves a file behind, which a later test would count.
   });
   await test('a file that 0.7.0 has saved in IndexedDB is sent', async () => {
     const url = decodeURIComponent(/wkim:([^:]*):tom:/.exec(await storedItems(page))[1]);

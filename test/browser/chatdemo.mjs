@@ -16,7 +16,7 @@ async function eventually(read, expected, what) {
     if (JSON.stringify(last) === JSON.stringify(expected)) return;
     await sleep(50);
   } while (Date.now() < limit);
-  assert.deepEqual(last, expected, what);
+  assert.deepEqual(last, expected, ...what ? [what] : []); // Node.js takes no undefined for a message.
 }
 
 function watch(page, who, server) {

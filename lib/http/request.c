@@ -2,7 +2,6 @@
 
 #include "base/mem.h"
 #include "http/answer.h"
-#include "http/api/enforce.h"
 #include "http/auth/auth.h"
 #include "http/auth/origin.h"
 #include "http/client/client.h"
@@ -21,6 +20,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#define NO_RIGHTS ", so it would not limit the request to that user's rights"
 #define TEXT_SHORT 2048 /* a longer head has its own memory, which counts for the connection */
 #define PAGES_PART 8    /* of limits.maxHttpRequests may be pages that wait */
 #define PAGE_PAUSE_US_MAX 50000
@@ -432,9 +432,34 @@ static int request_wait_for_turn(struct wk_req *r)
     return 1;
 }
 
+/* A route that ignored a login_uid would act with the back-end's rights.  WuKongIM's back-ends send
+ * one to any route.  True: the request has been answered. */
+static bool request_refuse_ignored_user(struct wk_req *r)
+{
+    const bool *dialect = wk_req_options(r)->preset;
+    const json_t *user = NULL;
+    const char *why = NULL;
+
+    if (r->route->side != WK_SIDE_API || dialect[WK_PRESET_WUKONGIM2] ||
+        dialect[WK_PRESET_WUKONGIM3])
+        return false;
+    const int rc = wk_route_takes_user(r->route, false) ? WKIM_OK
+                                                        : wk_decode_peek(r, "login_uid", &user);
+    if (wk_req_query_has(r, "login_uid") && !wk_route_takes_user(r->route, true))
+        why = "this route takes no login_uid in its query" NO_RIGHTS;
+    else if (user &&
+             !(json_equal(user, json_object_get(r->root, "uid")) && wk_route_acts_as_uid(r->route)))
+        why = "this route takes no login_uid" NO_RIGHTS;
+    if (rc != WKIM_OK)
+        wk_answer_code(r, rc, NULL);
+    else if (why)
+        wk_answer_coded(r, 400, "invalid_request", why);
+    return rc != WKIM_OK || why;
+}
+
 static void request_call_handler(struct wk_req *r)
 {
-    if (wk_enforce_applies_user(r))
+    if (!request_refuse_ignored_user(r))
         r->route->handler(r);
 }
 

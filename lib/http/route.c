@@ -122,3 +122,40 @@ const struct wk_route *wk_route_find(struct wk_req *r, wkim_slice path)
     }
     return NULL;
 }
+
+static bool route_body_has(const struct wk_route *route, const char *name)
+{
+    for (size_t i = 0; i < route->body->n; i++)
+        if (strcmp(route->body->fields[i].name, name) == 0)
+            return true;
+    return false;
+}
+
+bool wk_route_takes_user(const struct wk_route *route, bool in_query)
+{
+    /* test_rights.py compares this list with the parameters that the routes document. */
+    static const char *const queries[] = { "/message/byclientmsgno",   "/message/trace",
+                                           "/channel/last_message",    "/channel/max_message_seq",
+                                           "/channel/retention",       "/room/info",
+                                           "/debug/diagnostics/:what" };
+
+    /* A plugin defines its own fields, and a remote node's call is no JSON. */
+    if (strcmp(route->path, "/plugins/*") == 0 || strcmp(route->path, "/rpc/v1/:function") == 0)
+        return true;
+    if (!in_query)
+        return route_body_has(route, "login_uid");
+    for (size_t i = 0; i < sizeof(queries) / sizeof(queries[0]); i++)
+        if (strcmp(route->path, queries[i]) == 0)
+            return strcmp(route->method, "GET") == 0;
+    return false;
+}
+
+bool wk_route_acts_as_uid(const struct wk_route *route)
+{
+    if (!route_body_has(route, "uid"))
+        return false;
+    for (size_t i = 0; i < wk_routes_count; i++)
+        if (wk_routes[i].side == WK_SIDE_CLIENT && strcmp(wk_routes[i].path, route->path) == 0)
+            return true;
+    return route_body_has(route, "enforce");
+}

@@ -46,6 +46,11 @@ bool wk_route_is_health(const struct wk_route *route); /* NULL: no */
 /* Whether a request may wait for memory and run again: it changes nothing, and is no probe. */
 bool wk_route_is_read(const struct wk_req *r);
 
+/* Whether the route reads a login_uid in its query, or in its body. */
+bool wk_route_takes_user(const struct wk_route *route, bool in_query);
+/* Whether the `uid` of its body names who acts: it has `enforce`, or clients may call it. */
+bool wk_route_acts_as_uid(const struct wk_route *route);
+
 /* Handlers and bodies, named in routes.def. */
 #define WK_ROUTE(side, method, path, handler, decode, needs, body, ...)                            \
     void handler(struct wk_req *r);                                                                \

@@ -35,6 +35,9 @@ enum im_op_bits {
     IM_IN_RESTORE = 64,
     IM_TIMED = 128
 };
+/* Further bits of ops.def, above those of frees.h. */
+enum im_op_rights { IM_AS_USER = 1 << 16, IM_OWN_DATA = 1 << 17 };
+unsigned im_op_rights(uint16_t op);
 uint32_t im_op_level(uint16_t op);   /* the feature level that it needs */
 const char *im_op_name(uint16_t op); /* "SEND"; "unknown": of a newer version */
 

@@ -21,7 +21,7 @@ const char *im_op_name(uint16_t op)
 static const struct {
     bool in_log;
     uint8_t level;
-    uint16_t bits;
+    uint32_t bits;
 } ops[IM_OPS] = {
 #define IM_CALL(name, number, level, bits, ...) [number] = { false, level, bits },
 #define IM_COMMAND(name, number, level, bits, ...) [number] = { true, level, bits },
@@ -40,6 +40,11 @@ bool im_op_in_log(uint16_t op)
 uint32_t im_op_level(uint16_t op)
 {
     return op < IM_OPS ? ops[op].level : 0;
+}
+
+unsigned im_op_rights(uint16_t op)
+{
+    return op < IM_OPS ? ops[op].bits & (IM_AS_USER | IM_OWN_DATA) : 0;
 }
 
 uint8_t im_op_bits(uint16_t op)

@@ -13,7 +13,6 @@
 #include "proto/id.h"
 
 #define NO_ACTOR "login_uid must name the acting user; the back-end leaves it out"
-#define NO_RIGHTS ", so it would not limit the request to that user's rights"
 #define WORD_BYTES 32       /* more than the name of any field */
 #define SPELT_LETTERS_MIN 5 /* shorter names are close to other words, as `on` is to `os` */
 
@@ -23,7 +22,7 @@ static bool enforce_is_default(const struct wk_req *r, enum wk_enforce_route rou
            wk_req_options(r)->compat[WK_COMPAT_CHECKED_READS];
 }
 
-/* WuKongIM's back-ends send an empty login_uid where they have no user, and one to any route. */
+/* WuKongIM's back-ends send an empty login_uid where they have no user. */
 static bool enforce_is_dialect(const struct wk_req *r)
 {
     const bool *dialect = wk_req_options(r)->preset;
@@ -35,56 +34,6 @@ static bool enforce_require_user(struct wk_req *r, bool enforce, wkim_slice uid)
 {
     return wk_coded_require(r, !enforce || !wk_text_blank(uid),
                             "enforce needs the reader: login_uid or uid");
-}
-
-static bool enforce_body_has(const struct wk_body *body, const char *name)
-{
-    for (size_t i = 0; i < body->n; i++)
-        if (strcmp(body->fields[i].name, name) == 0)
-            return true;
-    return false;
-}
-
-/* test_rights.py compares this list with the parameters that the routes document. */
-static bool enforce_query_takes_user(wk_handler handler)
-{
-    return handler == wk_api_message_byclientmsgno || handler == wk_api_last_message ||
-           handler == wk_api_max_message_seq || handler == wk_api_message_trace ||
-           handler == wk_api_channel_retention_get || handler == wk_api_room_info ||
-           handler == wk_api_debug_diagnostics;
-}
-
-/* Whether login_uid repeats a `uid` that names who acts: the route has `enforce`, or clients may
- * call it for themselves. */
-static bool enforce_repeats_uid(const struct wk_req *r, const json_t *login_uid)
-{
-    if (!enforce_body_has(r->route->body, "uid") ||
-        !json_equal(login_uid, json_object_get(r->root, "uid")))
-        return false;
-    for (size_t i = 0; i < wk_routes_count; i++)
-        if (wk_routes[i].side == WK_SIDE_CLIENT && strcmp(wk_routes[i].path, r->route->path) == 0)
-            return true;
-    return enforce_body_has(r->route->body, "enforce");
-}
-
-bool wk_enforce_applies_user(struct wk_req *r)
-{
-    const struct wk_route *route = r->route;
-    /* A plugin defines its own fields, and a remote node's call is no JSON. */
-    const bool foreign = route->handler == wk_api_rpc || strcmp(route->path, "/plugins/*") == 0;
-
-    if (route->side != WK_SIDE_API || foreign || enforce_is_dialect(r))
-        return true;
-    if (wk_req_query_has(r, "login_uid") && !enforce_query_takes_user(route->handler))
-        return wk_coded_require(r, false, "this route takes no login_uid in its query" NO_RIGHTS);
-    if (enforce_body_has(route->body, "login_uid"))
-        return true;
-    const json_t *user;
-    const int rc = wk_decode_peek(r, "login_uid", &user);
-    if (rc != WKIM_OK)
-        wk_answer_code(r, rc, NULL);
-    return rc == WKIM_OK && wk_coded_require(r, !user || enforce_repeats_uid(r, user),
-                                             "this route takes no login_uid" NO_RIGHTS);
 }
 
 uint8_t wk_enforce_value(const json_t *enforce)

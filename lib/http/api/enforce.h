@@ -7,9 +7,6 @@
 /* Who has defined a route.  The dialect wukongim2 trusts the back-end on WuKongIM 2's reads. */
 enum wk_enforce_route { WK_ENFORCE_OURS, WK_ENFORCE_V2_READ };
 
-/* Before the handler of any route: refuses a login_uid that the route would ignore, because it
- * would act with the back-end's rights.  False: it has been answered. */
-bool wk_enforce_applies_user(struct wk_req *r);
 /* After the body is decoded, gives an absent *enforce its default: true if `uid` names a user.  A
  * request that meant to name one and did not is refused.  False: it has been answered. */
 bool wk_enforce_choose(struct wk_req *r, enum wk_enforce_route route, const json_t **enforce,

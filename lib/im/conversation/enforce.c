@@ -1,8 +1,8 @@
 /* The part that a user's slot has in enforced reads. */
+#include "im/conversation/enforce.h"
 #include "im/conversation/view.h"
 #include "im/access_requests.h"
 #include "im/channel/channel.h"
-#include "im/conversation/enforce.h"
 #include "im/conversation/state.h"
 #include "store/small_read.h"
 
@@ -48,23 +48,17 @@ static wkim_slice enforce_user_of(const struct wk_call *c)
     struct im_conv_unread unread;
     struct im_conv_state state;
 
-    switch (c->op) {
-    case IM_CONV_SYNC_AS:
-    case IM_CONV_SYNC_CHANNELS_AS:
-    case IM_CONV_CATCH_UP:
-    case IM_CONV_LIST_AS:
-    case IM_CMD_SYNC_AS: return wk_cursor_str(&at);
-    case IM_CONV_UNREAD: /* Push counts for many users at once, and notifies no banned one. */
-        return im_conv_unread_decode(&unread, in) == WKIM_OK && unread.enforce && !unread.new_seq &&
-                       !unread.others.n
-                   ? unread.uid
-                   : WK_LIT("");
-    case IM_CONV_STATE: /* A resolved one has been checked with its token (node/checks.c). */
-        return im_conv_state_decode(&state, in) == WKIM_OK && state.enforce && !state.resolved
-                   ? state.uid
-                   : WK_LIT("");
-    default: return WK_LIT("");
-    }
+    if (im_op_rights(c->op) & IM_OWN_DATA)
+        return wk_cursor_str(&at);
+    /* Push counts for many users at once, and notifies no banned one. */
+    if (c->op == IM_CONV_UNREAD && im_conv_unread_decode(&unread, in) == WKIM_OK &&
+        unread.enforce && !unread.new_seq && !unread.others.n)
+        return unread.uid;
+    /* A resolved one has been checked with its token (node/checks.c). */
+    if (c->op == IM_CONV_STATE && im_conv_state_decode(&state, in) == WKIM_OK && state.enforce &&
+        !state.resolved)
+        return state.uid;
+    return WK_LIT("");
 }
 
 void im_conv_read_ban(struct im_slot *is, struct wk_call *c)

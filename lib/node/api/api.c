@@ -205,22 +205,6 @@ static void api_signal_soon(struct wk_api_call *a)
         api_signal(s, &a->signal);
 }
 
-/* Whether only the access rule refuses this operation with WKIM_EDENIED. */
-static bool api_follows_access_rule(uint16_t op)
-{
-    switch (op) {
-    case IM_READ_AS:
-    case IM_MEMBERS_AS:
-    case IM_CONV_SYNC_AS:
-    case IM_CONV_SYNC_CHANNELS_AS:
-    case IM_CONV_CATCH_UP:
-    case IM_CONV_LIST_AS:
-    case IM_CONV_UNREAD:
-    case IM_CMD_SYNC_AS: return true;
-    default: return false;
-    }
-}
-
 void wk_api_done(struct wk_call *c)
 {
     struct wk_api_call *a = WK_CONTAINER(c, struct wk_api_call, call);
@@ -235,7 +219,7 @@ void wk_api_done(struct wk_call *c)
         r->token_passed = a->token_passed;
         if (c->code == WKIM_OK)
             wk_reply_fill(r, &c->out, a->layout);
-        if (r->code == WKIM_EDENIED && api_follows_access_rule(c->op))
+        if (r->code == WKIM_EDENIED && im_op_rights(c->op) & IM_AS_USER)
             r->refusal = "channel_not_accessible";
         if (a->fill)
             a->fill(a, r);

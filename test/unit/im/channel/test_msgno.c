@@ -124,16 +124,16 @@ static void begin_blind(uint8_t text[24], uint64_t seed)
 
 static void two_texts_of_one_hash_are_two_messages_also_within_a_round(void **state)
 {
-    uint8_t one[24] = "12345678one.....12345678", two[24] = "12345678two.....12345678";
+    uint8_t one[] = "12345678one.....12345678", two[] = "12345678two.....12345678";
     (void)state;
 
     begin_blind(one, wk_hash64("a", 1, 1));
     begin_blind(two, wk_hash64("a", 1, 1));
-    assert_int_equal(send("n", wk_slice(one, sizeof(one))), 1);
-    assert_int_equal(send("n", wk_slice(two, sizeof(two))), 2);
-    assert_int_equal(send("n", wk_slice(one, sizeof(one))), 1);
+    assert_int_equal(send("n", wk_slice(one, sizeof(one) - 1)), 1);
+    assert_int_equal(send("n", wk_slice(two, sizeof(two) - 1)), 2);
+    assert_int_equal(send("n", wk_slice(one, sizeof(one) - 1)), 1);
     assert_int_equal(rp_commit(&r), WKIM_OK);
-    assert_int_equal(send("n", wk_slice(two, sizeof(two))), 2);
+    assert_int_equal(send("n", wk_slice(two, sizeof(two) - 1)), 2);
 }
 
 /* Or 21 bytes, sent again and again, make every replica read megabytes each time. */

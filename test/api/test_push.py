@@ -309,17 +309,23 @@ class WithDataSource(srv.Running, unittest.TestCase):
         self.server.kill()
         for channel in "quiet", "busy":
             self.source.group(channel, ["ann", "bob", "new"])
-        self.source.say(("getBlacklist", "busy"), 500)
         self.server.start()
         sent.append(say(User(self.server, "ann", channel_id="busy", channel_type=2)))
-        self.source.say(("getBlacklist", "busy"), [])
         self.pushed.status = 200
         self.assertEqual([self.notified(one) for one in sent], [["bob"], ["bob"], ["bob", "new"]])
 
-    def test_a_message_waits_for_the_source_and_delays_no_other(self):
-        self.source.group("room", ["ann", "bob", "eve"])
+    def stuck(self, count):
+        """Messages of the room that wait to be pushed by a node which cannot learn its deny list."""
+        self.pushed.status = 500
+        sent = [self.send("room") for _ in range(count)]
+        self.server.kill()
         self.source.say(("getBlacklist", "room"), 500)
-        sent = say(User(self.server, "ann"))
+        self.pushed.status = 200
+        self.server.start()
+        return sent
+
+    def test_a_message_waits_for_the_source_and_delays_no_other(self):
+        [sent] = self.stuck(1)
         self.assertEqual(self.notified(self.send("other")), ["bob", "eve"])
         self.source.say(("getBlacklist", "room"), ["eve"])
         self.assertEqual(self.notified(sent), ["bob"])
@@ -331,9 +337,7 @@ class WithDataSource(srv.Running, unittest.TestCase):
         self.assertEqual(self.pushed.named("bob") & set(sent), set())
 
     def test_many_messages_of_a_stuck_group_delay_no_other_and_keep_their_order(self):
-        self.source.group("room", ["ann", "bob", "eve"])
-        self.source.say(("getBlacklist", "room"), 500)
-        sent = [say(User(self.server, "ann")) for _ in range(300)]
+        sent = self.stuck(300)
         self.check_a_stuck_group(sent)
         self.source.say(("getBlacklist", "room"), [])
         self.pushed.wait(sent[-1])

@@ -106,10 +106,12 @@ class OpenApi {
   }
 
   // Sends a request of the client API to the back-end's port, which wants the user in the body.
+  // There only the back-end may delete a history, so clearing a room names no user.
   fetch = async (url, { method, body, headers, signal }) => {
     if (!body) return fetch(url, { signal });
     const uid = decodeURIComponent(headers['X-WK-Uid']);
-    const actor = url.endsWith('search') ? { uid } : { uid, login_uid: uid, enforce: true };
+    const user = url.endsWith('search') ? { uid } : { uid, login_uid: uid, enforce: true };
+    const actor = url.endsWith('/messages/retention') ? {} : user;
     return fetch(url, { method, signal, headers: { 'Content-Type': 'application/json' }, body: JSON.stringify({ ...JSON.parse(body), ...actor }) });
   };
 

@@ -3,20 +3,34 @@
   <parent>
     <groupId>org.springframework.boot</groupId>
     <artifactId>spring-boot-starter-parent</artifactId>
-    <version>3.5.6</version>
+    <version>4.2.1</version>
     <relativePath/>
   </parent>
   <groupId>example</groupId>
   <artifactId>backend</artifactId>
   <version>1</version>
+  <properties>
+    <java.version>25</java.version>
+  </properties>
   <dependencies>
     <dependency>
       <groupId>org.springframework.boot</groupId>
-      <artifactId>spring-boot-starter-web</artifactId>
+      <artifactId>spring-boot-starter-webmvc</artifactId>
     </dependency>
   </dependencies>
   <build>
     <plugins>
+      <plugin>
+        <artifactId>maven-enforcer-plugin</artifactId>
+        <executions>
+          <execution>
+            <goals><goal>enforce</goal></goals>
+            <configuration>
+              <rules><requireMavenVersion><version>3.10</version></requireMavenVersion></rules>
+            </configuration>
+          </execution>
+        </executions>
+      </plugin>
       <plugin>
         <groupId>org.springframework.boot</groupId>
         <artifactId>spring-boot-maven-plugin</artifactId>
@@ -24,7 +38,7 @@
       <plugin>
         <groupId>org.openapitools</groupId>
         <artifactId>openapi-generator-maven-plugin</artifactId>
-        <version>7.16.0</version>
+        <version>7.27.0</version>
         <executions>
           <execution>
             <goals><goal>generate</goal></goals>
@@ -38,6 +52,8 @@
               <generateModelTests>false</generateModelTests>
               <configOptions>
                 <useJakartaEe>true</useJakartaEe>
+                <useSpringBoot4>true</useSpringBoot4>
+                <useJackson3>true</useJackson3>
                 <openApiNullable>false</openApiNullable>
                 <containerDefaultToNull>true</containerDefaultToNull>
               </configOptions>
@@ -55,7 +71,8 @@
           <plugin>
             <artifactId>maven-compiler-plugin</artifactId>
             <configuration>
-              <compilerArgs><arg>-Xlint</arg><arg>-Werror</arg></compilerArgs>
+              <!-- The generated ApiClient calls its own methods in a constructor. -->
+              <compilerArgs><arg>-Xlint:all,-this-escape</arg><arg>-Werror</arg></compilerArgs>
             </configuration>
           </plugin>
         </plugins>

@@ -2,8 +2,6 @@ package example;
 
 import static java.nio.charset.StandardCharsets.UTF_8;
 
-import com.fasterxml.jackson.databind.ObjectMapper;
-import java.io.IOException;
 import java.security.GeneralSecurityException;
 import java.security.MessageDigest;
 import java.util.HexFormat;
@@ -19,6 +17,7 @@ import org.springframework.http.HttpHeaders;
 import org.springframework.http.ResponseEntity;
 import org.springframework.web.bind.annotation.*;
 import org.springframework.web.client.HttpClientErrorException;
+import tools.jackson.databind.ObjectMapper;
 import wkim.ApiClient;
 import wkim.api.ReadingMessagesApi;
 import wkim.api.SendingApi;
@@ -48,7 +47,7 @@ public class Backend {
 
     /** Returns the message's id. A repeated request with the same key and text stores nothing new. */
     @PostMapping("/chats/{uid}")
-    String send(@PathVariable String uid, @RequestParam String key, @RequestParam String text) throws IOException {
+    String send(@PathVariable String uid, @RequestParam String key, @RequestParam String text) {
         var request = new PostMessageSendRequest().fromUid(SHOP).channelId(uid).channelType(PERSON).clientMsgNo(key)
                 .payload(json.writeValueAsBytes(json.createObjectNode().put("type", 1).put("content", text)));
         return new SendingApi(client).postMessageSend(request, null).getData().getMessageId().toString();
@@ -67,7 +66,7 @@ public class Backend {
     /** Takes bytes, because the signature covers the body exactly as it was sent. */
     @PostMapping("/webhook")
     ResponseEntity<Void> webhook(@RequestParam String event, @RequestHeader HttpHeaders headers,
-                                 @RequestBody byte[] body) throws IOException, GeneralSecurityException {
+                                 @RequestBody byte[] body) throws GeneralSecurityException {
         if (!isSigned(headers, body)) {
             return ResponseEntity.status(401).build();
         }
@@ -81,7 +80,7 @@ public class Backend {
         return ResponseEntity.ok().build();
     }
 
-    private void confirm(Message message) throws IOException {
+    private void confirm(Message message) {
         try { // An event can come twice, so the key is made from its id.
             send(message.getFromUid(), "re-" + message.getMessageId(), "We have your message.");
         } catch (HttpClientErrorException.BadRequest refusal) { // A retry of the webhook would not help.
@@ -98,7 +97,7 @@ public class Backend {
     }
 
     @ExceptionHandler
-    ResponseEntity<?> refused(HttpClientErrorException.BadRequest error) throws IOException {
+    ResponseEntity<?> refused(HttpClientErrorException.BadRequest error) {
         var problem = json.readValue(error.getResponseBodyAsByteArray(), Problem.class);
         String text = problem.getDetail() != null ? problem.getDetail() : problem.getMsg();
         return ResponseEntity.badRequest().body(Map.of("error", text));

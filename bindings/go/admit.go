@@ -72,7 +72,9 @@ func (n *Node) admit(o Options) (err error) {
 	if n.offers, err = newQueue(); err != nil {
 		return err
 	}
-	n.answers.Go(func() {
+	n.answers.Add(1)
+	go func() {
+		defer n.answers.Done()
 		ctx, cancel := context.WithCancel(context.Background())
 		defer cancel()
 		for offers := n.offers.next(); offers != nil; offers = n.offers.next() {
@@ -80,7 +82,7 @@ func (n *Node) admit(o Options) (err error) {
 				go n.decide(ctx, &o, offers[i].reply)
 			}
 		}
-	})
+	}()
 	return failure(C.native_admit(n.c, n.offers.c, options))
 }
 

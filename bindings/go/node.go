@@ -150,7 +150,8 @@ func wrapNode(native *C.wkim_node, o Options) (n *Node, err error) {
 	}
 	n.events.readers = map[*reader]bool{}
 	n.events.quiet, n.events.done = make(chan struct{}), make(chan struct{})
-	n.answers.Go(n.calls.run)
+	n.answers.Add(1)
+	go func() { defer n.answers.Done(); n.calls.run() }()
 	go n.events.run()
 	return n, nil
 }

@@ -5,7 +5,6 @@ import (
 	"errors"
 	"fmt"
 	"log"
-	"maps"
 	"net"
 	"os"
 	"regexp"
@@ -28,7 +27,9 @@ func startWith(t *testing.T, o wkim.Options) (context.Context, *wkim.Node) {
 	t.Cleanup(cancel)
 	// Most clients of these tests have no token. A test of tokens turns them on.
 	config := map[string]string{"tokenAuthOn": "false"}
-	maps.Copy(config, o.Config)
+	for key, value := range o.Config {
+		config[key] = value
+	}
 	o.DataDir, o.Config = t.TempDir(), config
 	node, err := open(ctx, t, o)
 	must(t, err)

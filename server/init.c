@@ -135,7 +135,8 @@ static bool init_print_all(FILE *f, const wkim_config *cfg, const struct setting
     bool ok = true;
 
     fputs("# Written by wkim-server init.\n"
-          "# Contains secrets. `wkim-server check-config -v` lists all keys.\n", f);
+          "# Contains secrets. `wkim-server check-config -v` lists all keys.\n",
+          f);
     for (s = settings; ok && s->key; s++) {
         const int section = strchr(s->key, '.') ? (int)strcspn(s->key, ".") + 1 : 0;
 

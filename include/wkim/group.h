@@ -37,8 +37,8 @@ enum wkim_group_action {
     WKIM_GROUP_UNBAN = 9,     /* uids.  wkim_channel_list_get with WKIM_LIST_DENY lists the bans */
     WKIM_GROUP_STAY_OUT = 10, /* as LEAVE.  With ban, no user can add login_uid again, until it is
                                * repeated without */
-    WKIM_GROUP_CLEAR = 11,      /* through_seq.  Deletes a room's history for everybody */
-    WKIM_GROUP_INVITE = 12,     /* expires_at, approval.  Answers a new code, and ends the old */
+    WKIM_GROUP_CLEAR = 11,    /* through_seq.  Deletes a room's history for everybody */
+    WKIM_GROUP_INVITE = 12,   /* expires_at, approval.  Answers a new code, and ends the old */
     WKIM_GROUP_END_INVITE = 13, /* ends the code, if there is one */
     WKIM_GROUP_JOIN = 14        /* code; needs login_uid.  Safe to repeat */
 };

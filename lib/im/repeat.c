@@ -1,7 +1,6 @@
 #include "im/repeat.h"
 #include "im/internal.h"
 
-
 struct lookup {
     struct wk_call call;
     struct wk_call *send;

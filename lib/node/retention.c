@@ -45,7 +45,7 @@ enum key {
     FEED,
     FEED_AGE,
     FEED_BYTES,
-    FILES, /* Releases before 0.9.0 end before this one, and so keep the files. */
+    FILES,       /* Releases before 0.9.0 end before this one, and so keep the files. */
     FORGET_FROM, /* a Unix time and no setting; 0.9.0 ends before this one */
     NOT_OFF,     /* retention.on, which is true by default */
     FIRST_START, /* a Unix time, see config/first_start.h */
@@ -491,8 +491,7 @@ void wk_retention_apply(void *node, struct im_deletion *d)
     d->retention.keep = (struct wk_keep){ .age_s = a.most[AGE].value / 1000,
                                           .messages = a.most[MESSAGES].value,
                                           .bytes = a.most[BYTES].value };
-    d->retention.forget_ms =
-        retention_after_ms(n, a.most[FORGET].value, a.most[FORGET_FROM].value);
+    d->retention.forget_ms = retention_after_ms(n, a.most[FORGET].value, a.most[FORGET_FROM].value);
     d->retention.abuse_records = a.most[ABUSE].value;
     d->feed = (struct im_feed_options){ .on = a.most[FEED].value,
                                         .max_age_ms = a.most[FEED_AGE].value,

@@ -17,6 +17,7 @@ import unittest
 
 from programs import ROOT, Cluster, Mirror, Postgres, srv
 from manager import ACCOUNTS, Manager
+from updates import WITH_LOGIN_UID
 
 OPTIONS = {"feed": {"on": True}, "cluster": {"slotCount": 6}}
 GROUPS = [f"group-{n}" for n in range(7)] + ["群'\"\\;--"]
@@ -53,7 +54,7 @@ class Chat:
             self.post("/channel", group, subscribers=USERS)
 
     def post(self, path, group, **fields):
-        user = {} if path == "/channel" or path.startswith("/channel/subscriber_") else {"login_uid": "ann", "enforce": False}
+        user = {"login_uid": "ann", "enforce": False} if WITH_LOGIN_UID.fullmatch(path) else {}
         status, answer = self.api.post(path, {**user, "channel_id": group, "channel_type": 2, **fields})
         assert status == 200, (path, answer)
         return answer

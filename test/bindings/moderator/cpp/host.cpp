@@ -78,13 +78,13 @@ try {
         else
             judge(std::move(o));
     };
-    Node started = Node::start({ .data_dir = "data",
-                                 .config = { { "cluster.slotCount", "2" },
-                                             { "tokenAuthOn", "false" } },
-                                 .on_login = handler,
-                                 .on_send = handler,
-                                 .admit_timeout = Milliseconds(30000) })
-                       .value();
+    Node started =
+        Node::start({ .data_dir = "data",
+                      .config = { { "cluster.slotCount", "2" }, { "tokenAuthOn", "false" } },
+                      .on_login = handler,
+                      .on_send = handler,
+                      .admit_timeout = Milliseconds(30000) })
+            .value();
     Caller second = started.caller().value();
 
     node = &started;

@@ -25,7 +25,7 @@ static unsigned n_chats;
 static uint64_t cache_bytes;
 static bool all_large; /* also with a cache that could hold the account */
 static bool tidying_held;
-static bool polls;     /* a poll and the totals follow single changes */
+static bool polls; /* a poll and the totals follow single changes */
 static _Atomic uint64_t wall_ms;
 static struct wk_rng rng;
 static struct wk_buf request, transcript;

@@ -152,6 +152,8 @@ class Single(Site):
             node.start()
             self.send_everywhere(expire=3600)
             self.send(node, f"only{offset_s}")
+            kept = node.root / "data" / "data" / "CLOCK"    # A new node first writes it in the background.
+            srv.wait_for(lambda kept=kept: kept.exists() and kept.stat().st_size, what="the saved time")
             end()
         node.start()
         self.await_retention_pass()

@@ -2,10 +2,10 @@
 import contextlib
 import os
 import re
-import select
 import subprocess
 import sys
 import tempfile
+import time
 import unittest
 from pathlib import Path
 
@@ -97,8 +97,11 @@ class Steps(unittest.TestCase):
     def test_a_step_that_hangs_is_ended_and_its_processes_are_named(self):
         self.assertEqual(self.run_rows(["idle - hangs"], STEP_SECONDS="5"), (1, "2 passed, 1 failed"))
         self.assertRegex(self.output.split("==== summary")[1], "did not end within 5 s.*\n.*sleep 600")
-        with contextlib.suppress(ProcessLookupError), open(os.pidfd_open(int((self.root / "pid").read_text()))) as process:
-            self.assertTrue(select.select([process], [], [], 60)[0])  # a killed process ends only when it next gets a core
+        stat, deadline = Path("/proc", (self.root / "pid").read_text().strip(), "stat"), time.monotonic() + 60
+        with contextlib.suppress(FileNotFoundError, ProcessLookupError):
+            while stat.read_text().rpartition(") ")[2][0] not in "ZX":  # A killed process ends only when it next gets a core.
+                self.assertLess(time.monotonic(), deadline)
+                time.sleep(0.01)
         self.assertIn("STEP_SECONDS must be a positive number", self.run_rows(["own - good"], STEP_SECONDS="1h")[1])
 
     def test_skips_are_counted_and_fail_in_ci(self):

@@ -137,7 +137,15 @@ class Case(srv.Running, unittest.TestCase):
         spec = importlib.util.spec_from_file_location("cases", self.old.tree / "test/api/test_kill_routes.py")
         module = importlib.util.module_from_spec(spec)
         spec.loader.exec_module(module)
-        cases = module.Calls(self, server).all()
+
+        class Calls(module.Calls):
+            """With the change log's step for a back-end that reads in the name of somebody who is no subscriber."""
+
+            def ok(self, path, body, headers=None):
+                reads = path in ("/channel/messagesync", "/channel/reads", "/conversation/sync", "/conversation/list", "/message/sync")
+                return super().ok(path, {"enforce": False, **body} if reads else body, headers)
+
+        cases = Calls(self, server).all()
         self.assertGreater(len(cases), 30)
         checks = {path: case(f"{prefix}{i}") for i, (path, case) in enumerate(cases.items()) if path not in without}
 

@@ -28,7 +28,8 @@ pack() {
     gzip -9n <"$top/CHANGELOG.md" >"$tree/usr/share/doc/$package/changelog.gz"
     if [ $# -gt 0 ]; then
         ${STRIP:-strip} --strip-unneeded "$@"
-        dpkg-shlibdeps "$database" ${SYSROOT:+"-l$SYSROOT/$libdir" "-l$SYSROOT/lib/$multiarch"} \
+        # Debian's own libraries come first, because a newer compiler brings a libstdc++ of no package.
+        dpkg-shlibdeps "$database" "-l${SYSROOT:-}/$libdir" "-l${SYSROOT:-}/lib/$multiarch" \
             --warnings=1 -T"$tree.substvars" "$@"
     fi
     chmod -R u=rwX,go=rX,g-s "$tree"

@@ -31,12 +31,13 @@ RUN groupadd --gid 10001 wkim && \
     chmod 711 /root
 COPY --from=build /src/build/deb/wkim-server_*.deb /tmp/
 COPY --from=build /src/pkgconfig/entrypoint.sh /usr/local/bin/wkim-server
+# wkim-setup is removed, because it sets up a machine with systemd.
 # The packaged wk.yaml is emptied, so that any file with content is the operator's.
 # Every --user may pass through the volume's folder, so that the entry point can see that it holds nothing.
 # The entry point precedes each program in PATH, so that `docker exec NAME wkim-backup` uses it too.
 RUN apt-get update --error-on=any && \
     apt-get install -y --no-install-recommends /tmp/wkim-server_*.deb && \
-    rm -rf /var/lib/apt/lists/* /tmp/*.deb && \
+    rm -rf /var/lib/apt/lists/* /tmp/*.deb /usr/bin/wkim-setup && \
     truncate -s 0 /etc/wkim/wk.yaml && \
     chmod 751 /var/lib/wkim && \
     chmod 755 /usr/local/bin/wkim-server && \

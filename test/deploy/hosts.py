@@ -95,7 +95,8 @@ def can_log_in(address, uid, token):
     request = {"id": "1", "method": "connect", "params": {"uid": uid, "token": token, "deviceFlag": 1}}
     with socket.create_connection(address, timeout=20) as connection:
         connection.sendall(json.dumps(request).encode())
-        return json.loads(connection.recv(4096)).get("result", {}).get("reasonCode") == 1
+        answer = connection.recv(4096) or "{}"  # A node without a majority closes the connection.
+        return json.loads(answer).get("result", {}).get("reasonCode") == 1
 
 
 def isolated(setup, command, env, namespaces=()):

@@ -174,6 +174,13 @@ const struct wk_http_options *wk_req_options(const struct wk_req *r)
     return &r->thread->http->opt;
 }
 
+bool wk_req_has_dialect(const struct wk_req *r)
+{
+    const bool *dialect = wk_req_options(r)->preset;
+
+    return dialect[WK_PRESET_WUKONGIM2] || dialect[WK_PRESET_WUKONGIM3];
+}
+
 int wk_req_try(struct wk_http_call *c,
                void (*then)(struct wk_http_call *c, const wkim_reply *reply), int rc)
 {
@@ -436,12 +443,10 @@ static int request_wait_for_turn(struct wk_req *r)
  * one to any route.  True: the request has been answered. */
 static bool request_refuse_ignored_user(struct wk_req *r)
 {
-    const bool *dialect = wk_req_options(r)->preset;
     const json_t *user = NULL;
     const char *why = NULL;
 
-    if (r->route->side != WK_SIDE_API || dialect[WK_PRESET_WUKONGIM2] ||
-        dialect[WK_PRESET_WUKONGIM3])
+    if (r->route->side != WK_SIDE_API || wk_req_has_dialect(r))
         return false;
     const int rc = wk_route_takes_user(r->route, false) ? WKIM_OK
                                                         : wk_decode_peek(r, "login_uid", &user);

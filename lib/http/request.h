@@ -111,6 +111,7 @@ wkim_node *wk_req_node(const struct wk_req *r);
 int64_t wk_req_time_s(const struct wk_req *r); /* the cluster's time, in Unix seconds */
 wkim_queue *wk_req_queue(const struct wk_req *r);
 const struct wk_http_options *wk_req_options(const struct wk_req *r);
+bool wk_req_has_dialect(const struct wk_req *r); /* wukongim2 or wukongim3 */
 
 /* Note a started call: rc is what the wkim_* function returned (its user pointer was c).  WKIM_OK:
  * then will run once, on this thread.  Otherwise the request has been answered with the failure. */

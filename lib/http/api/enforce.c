@@ -22,14 +22,6 @@ static bool enforce_is_default(const struct wk_req *r, enum wk_enforce_route rou
            wk_req_options(r)->compat[WK_COMPAT_CHECKED_READS];
 }
 
-/* WuKongIM's back-ends send an empty login_uid where they have no user. */
-static bool enforce_is_dialect(const struct wk_req *r)
-{
-    const bool *dialect = wk_req_options(r)->preset;
-
-    return dialect[WK_PRESET_WUKONGIM2] || dialect[WK_PRESET_WUKONGIM3];
-}
-
 static bool enforce_require_user(struct wk_req *r, bool enforce, wkim_slice uid)
 {
     return wk_coded_require(r, !enforce || !wk_text_blank(uid),
@@ -73,7 +65,7 @@ bool wk_enforce_query(struct wk_req *r, enum wk_enforce_route route, bool *enfor
         return false;
     const bool named = !wk_text_blank(uid);
     *enforce = named && enforce_is_default(r, route);
-    return wk_coded_require(r, named || !wk_req_query_has(r, "login_uid") || enforce_is_dialect(r),
+    return wk_coded_require(r, named || !wk_req_query_has(r, "login_uid") || wk_req_has_dialect(r),
                             NO_ACTOR);
 }
 
@@ -169,7 +161,8 @@ bool wk_enforce_choose(struct wk_req *r, enum wk_enforce_route route, const json
     if (*enforce)
         return enforce_require_user(r, json_is_true(*enforce), uid);
     *enforce = json_boolean(named && enforce_is_default(r, route));
-    if (named || enforce_is_dialect(r))
+    /* WuKongIM's back-ends send an empty login_uid where they have no user. */
+    if (named || wk_req_has_dialect(r))
         return true;
     bool unclear = wk_req_query_has(r, "login_uid");
     for (void *it = json_object_iter(r->root); it; it = json_object_iter_next(r->root, it)) {

@@ -91,11 +91,14 @@ def download(api, file, **headers):
     return fetch_file(api, json.loads(body)["links"][0]["url"])
 
 
-def can_log_in(address, uid, token):
+def can_log_in(address, uid, token, may_be_cut_off=False):
+    """A node that is cut off closes the connection without an answer. Any other must answer."""
     request = {"id": "1", "method": "connect", "params": {"uid": uid, "token": token, "deviceFlag": 1}}
     with socket.create_connection(address, timeout=20) as connection:
         connection.sendall(json.dumps(request).encode())
-        answer = connection.recv(4096) or "{}"  # A node without a majority closes the connection.
+        answer = connection.recv(4096)
+        if not answer and may_be_cut_off:
+            return False
         return json.loads(answer).get("result", {}).get("reasonCode") == 1
 
 

@@ -225,7 +225,7 @@ class Failures(EngineTest):
         eventually(lambda: http(f"http://{host}:5001/livez")[0] == 200, host)
         self.assertIn(http(f"http://{host}:5001/connz")[0], (401, 403), host)
         with contextlib.suppress(ConnectionRefusedError):  # a node that is not ready takes no clients
-            self.assertFalse(can_log_in((host, 5100), "eve", "any"), host)
+            self.assertFalse(can_log_in((host, 5100), "eve", "any", may_be_cut_off=True), host)
 
     def paste(self, block: str) -> None:
         before = self.precious()

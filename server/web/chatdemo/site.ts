@@ -10,6 +10,8 @@ export const site = {
   tab: (): Items => sessionStorage,
   /** Resolves when there is an IndexedDB, which the emoji picker needs. */
   database: async (): Promise<void> => undefined,
+  /** Raises an event on <wkim-chat>. The demo has no page around it. */
+  raise: (_type: 'action' | 'select', _detail: unknown): void => undefined,
   /** An invitation's link is this, followed by its parameters. */
   invitation: (): string => `${location.href.split('#')[0]}#/join?`,
 };

@@ -6,6 +6,7 @@ import { ELEMENT as en } from '../texts.en.js';
 import { ELEMENT as zh } from '../texts.zh.js';
 import { isListed, type Item, type Session, type State, type ToElement, type ToFrame } from './messages.js';
 import { removeItemsOfOthers, scopeOf, tabStorage } from './names.js';
+import { PROPERTIES } from './properties.js';
 
 type Source = string | (() => unknown);
 type Text = keyof typeof en;
@@ -93,13 +94,14 @@ class Frame {
 }
 
 class WkimChat extends HTMLElement {
-  static observedAttributes = ['token-url', 'user', 'group', 'room', 'theme', 'accent', 'lang', 'offline'];
+  static observedAttributes = ['token-url', 'user', 'group', 'room', 'theme', 'accent', 'lang', 'offline', 'hide', 'selected', 'stylesheet'];
   readonly #root = this.attachShadow({ mode: 'open' });
   readonly #probe = document.createElement('i');
   readonly #note = document.createElement('div');
   readonly #text = document.createElement('p');
   readonly #button = document.createElement('button');
   #token?: Source;
+  #texts?: unknown;
   #frame?: Frame;
   #session?: Session | null;
   /** Counts sign-ins and their ends, so that a late answer to an earlier one is dropped. */
@@ -136,6 +138,17 @@ class WkimChat extends HTMLElement {
     // The app may have set the property before this script ran.
     const early = Object.getOwnPropertyDescriptor(this, 'token');
     if (early && Reflect.deleteProperty(this, 'token')) this.#token = early.value ?? undefined;
+    const texts = Object.getOwnPropertyDescriptor(this, 'texts');
+    if (texts && Reflect.deleteProperty(this, 'texts')) this.#texts = texts.value;
+  }
+
+  get texts(): unknown {
+    return this.#texts;
+  }
+
+  set texts(value: unknown) {
+    this.#texts = value;
+    this.#tell();
   }
 
   get token(): unknown {
@@ -305,6 +318,8 @@ class WkimChat extends HTMLElement {
     } else if (message.type === 'unread') {
       [this.#failures, this.#reported] = [0, ''];
       this.#count(message.total);
+    } else if (message.type === 'action' || message.type === 'select') {
+      this.dispatchEvent(new CustomEvent(message.type, { detail: message.detail }));
     } else if (message.type === 'ended') {
       this.#fail(message.code, message.message);
     } else if (message.type === 'refused') {
@@ -348,10 +363,16 @@ class WkimChat extends HTMLElement {
     const [user, group, room, theme, accent] = ['user', 'group', 'room', 'theme', 'accent'].map((name) => this.getAttribute(name) ?? '');
     this.#probe.style.accentColor = '';
     this.#probe.style.accentColor = accent;
-    const { color, accentColor, visibility } = getComputedStyle(this.#probe);
+    const style = getComputedStyle(this.#probe);
+    const { color, accentColor, visibility, fontFamily: font, fontSize, direction } = style;
+    const [hide, selected, stylesheet] = ['hide', 'selected', 'stylesheet'].map((name) => this.getAttribute(name) ?? '');
+    const properties = PROPERTIES.map((name) => [name, style.getPropertyValue(`--wkim-${name}`).trim()]).filter(([, value]) => value);
     const state: State = { session: this.#session, users: asking.size ? undefined : WkimChat.#users(), user, group, room, theme,
       offline: ![null, 'false'].includes(this.getAttribute('offline')), language: this.#language, color, accent: accentColor, visibility,
-      page: location.href };
+      page: location.href, lang: this.closest('[lang]')?.getAttribute('lang') || document.documentElement.lang || navigator.language,
+      texts: Object.fromEntries(Object.entries(this.#texts ?? {}).filter(([, value]) => typeof value === 'string')) as State['texts'],
+      hide: hide.split(/[\s,]+/).filter(Boolean), selected, stylesheet: stylesheet && Object.assign(document.createElement('a'), { href: stylesheet }).href,
+      font, fontSize, direction, properties: Object.fromEntries(properties) };
     const text = JSON.stringify(state);
     if (text === this.#told) return;
     this.#told = text;

@@ -239,5 +239,6 @@ const { focus } = HTMLElement.prototype;
 HTMLElement.prototype.focus = function focusWithin(options) {
   if (document.hasFocus()) focus.call(this, options);
 };
-Object.assign(site, { isDemo: false, database, invitation: () => state.page.split('#')[0] + INVITATION });
+Object.assign(site, { isDemo: false, database, raise: (type: 'action' | 'select', detail: unknown) => post({ type, detail }),
+  invitation: () => state.page.split('#')[0] + INVITATION });
 parent.postMessage({ type: 'ready' }, '*');

@@ -16,6 +16,21 @@ export interface State {
   room: string;
   offline: boolean;
   language: 'en' | 'zh';
+  /** The whole tag of the nearest `lang`, such as de-CH, or else that of the browser. */
+  lang: string;
+  /** The property `texts`, without values that are no strings. */
+  texts: Record<string, string>;
+  /** The words of the attribute `hide`. */
+  hide: string[];
+  selected: string;
+  /** An absolute URL, or empty. */
+  stylesheet: string;
+  /** The computed `font-family`, `font-size` and `direction` of the element. */
+  font: string;
+  fontSize: string;
+  direction: string;
+  /** The properties of properties.ts that are set, by their names without `--wkim-`. */
+  properties: Record<string, string>;
   theme: string;
   /** The computed `color`, `accent-color` and `visibility` of the element. */
   color: string;
@@ -43,6 +58,8 @@ export type ToElement =
   | Item
   | { type: 'ready' | 'renew' }
   | { type: 'unread'; total: number }
+  /** The element raises an event of this name. */
+  | { type: 'action' | 'select'; detail: unknown }
   | { type: 'cleared'; ok: boolean }
   /** After 'ended', the element removes the frame and shows the message. After 'refused', the frame shows it. */
   | { type: 'ended' | 'refused'; code: string; message: string };

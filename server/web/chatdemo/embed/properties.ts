@@ -1,0 +1,2 @@
+// The CSS properties `--wkim-NAME` that an app may set on <wkim-chat>. The element hands their computed values to its frame.
+export const PROPERTIES: string[] = ['font'];

@@ -97,6 +97,7 @@ clientJwt:                        # clients may sign in with a JWT (docs/feature
 clients:
   #channelTypes: [1, 2, 9]        # lists and blocks hold for all of these types; empty: any type
   #systemContent: false           # false: no commands, system notices or push titles
+  #startChats: true               # false: users stay in the chats that the back-end makes
   #newChatsPerHour: 30            # first messages to other people, per user; 0: no limit
   #groupAddsPerHour: 400          # strangers added to groups; 0: everybody counts as a new chat
   #emptyChatsPerHour: 100         # chats without messages that get settings; 0: no limit
@@ -274,6 +275,7 @@ webhook:
   #deadMaxBytes: 256MB            # size of webhook-dead; beyond: the oldest requests are dropped
                                   # (see GET /manager/v1/webhooks/dead)
   #offlineUidBatchSize: 0         # receivers per msg.offline; 0: all in one request
+  #unreadAfter: 0                 # msg.unread for a chat that is unread for so long; 0: never
   #before_send:                   # moderation before delivery, see docs/features/moderation.md
   #  enabled: false
   #  http_addr: http://127.0.0.1:8090/moderate

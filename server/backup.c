@@ -369,6 +369,15 @@ static void backup_tell_restored(const char *command, const wkim_backup_files *f
         fprintf(stderr, "  %s\n", l->missing[i]);
 }
 
+static uint64_t backup_skip_seq(const char *digits)
+{
+    if (!digits)
+        return 0;
+    const uint64_t number = (uint64_t)strtoll(digits, NULL, 10);
+
+    return number ? number : WKIM_SKIP_SEQ_NONE;
+}
+
 int wk_restore_command(const wkim_config *cfg, const struct wk_options *o, const char *data_dir,
                        wkim_node *node)
 {
@@ -379,7 +388,7 @@ int wk_restore_command(const wkim_config *cfg, const struct wk_options *o, const
     struct loading l = {.began = time(NULL)};
     const wkim_restore_options how = {.size = sizeof(how), .dir = piped ? NULL : dir,
                                       .fd = STDIN_FILENO, .data_dir = data_dir, .node = node,
-                                      .skip_seq = o->skip_seq ? strtoull(o->skip_seq, NULL, 10) : 0,
+                                      .skip_seq = backup_skip_seq(o->skip_seq),
                                       .progress = backup_show_loading, .user = &l, .config = cfg,
                                       .files_from = o->files_from, .files = &files,
                                       .missing = backup_note_missing, .no_files = o->no_files};
@@ -406,11 +415,13 @@ int wk_restore_command(const wkim_config *cfg, const struct wk_options *o, const
     if (node)
         printf("restore: %.1f MiB in %lld s; the cluster serves clients\n",
                (double)b.bytes / (1 << 20), (long long)(time(NULL) - l.began));
-    if (how.skip_seq)
+    if (how.skip_seq == WKIM_SKIP_SEQ_NONE)
+        printf("restore: with --skip-seq 0, the numbers of lost messages are used again. Clients "
+               "that have cached those miss new messages until they drop their history\n");
+    else if (how.skip_seq)
         printf("restore: every channel continues %s sequence numbers later\n", o->skip_seq);
     else if (data_dir || node)
-        printf("restore: without --skip-seq, the numbers of lost messages are used again. Clients "
-               "that have cached those miss new messages until they drop their history\n");
+        printf("restore: every channel continues at least 1000000 sequence numbers later\n");
     if (data_dir || node)
         printf("restore: users who were erased after the backup are back:\n  " WK_ERASE_AGAIN "\n");
     return 0;

@@ -38,7 +38,7 @@ static const struct {
     {"online", 0, SWITCH(online),
      "           restore: into the running, empty cluster of this node"},
     {"skip-seq", 0, 1, O_SKIP_SEQ, 0,
-     "N          restore, import: channels continue N numbers later"},
+     "N          restore, import: channels skip N numbers (restore: 1000000 or more)"},
     {"from-v2", 0, 1, O_FROM_V2, 0, "DIR        import: data of a WuKongIM 2 node; once for each"},
     {"out", 0, TEXT(out), "DIR        export: the new bundle; init: where the files go"},
     {"since", 0, TEXT(since), "WHEN       export: only messages since \"import\" or a Unix second"},

@@ -24,7 +24,9 @@ struct RestoreOptions {
     // folder, and a restore into data_dir leaves them out.
     std::string files_dir{};
     bool no_files = false; // leaves the attachments out
-    uint64_t skip_seq = 0; // every channel continues this many sequence numbers later
+    // Every channel continues this many sequence numbers later. With 0, the restore chooses a
+    // million or more. WKIM_SKIP_SEQ_NONE uses the numbers of lost messages again.
+    uint64_t skip_seq = 0;
     // Gets the id of each attachment that messages carry and the backup lacks. May be empty.
     std::function<void(std::string_view file_id)> missing{};
 };

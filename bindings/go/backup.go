@@ -38,13 +38,14 @@ func Restore(ctx context.Context, dir, dataDir string) (Backup, error) {
 }
 
 // RestoreSkipping is Restore, after which every channel continues skipSeq sequence numbers later.
+// skipSeq is as RestoreOptions.SkipSeq.
 func RestoreSkipping(ctx context.Context, dir, dataDir string, skipSeq uint64) (Backup, error) {
 	return withWarnings(RestoreWith(ctx, dir, dataDir, RestoreOptions{SkipSeq: skipSeq}))
 }
 
 // Restore restores the backup in dir into the node's running, empty cluster, where every channel continues
 // skipSeq sequence numbers later.  ErrExists: the cluster has data.  Once begun it runs to its end.
-// The backup's attachments go into the node's files.dir.
+// The backup's attachments go into the node's files.dir.  skipSeq is as RestoreOptions.SkipSeq.
 func (n *Node) Restore(ctx context.Context, dir string, skipSeq uint64) (Backup, error) {
 	return withWarnings(n.RestoreWith(ctx, dir, RestoreOptions{SkipSeq: skipSeq}))
 }

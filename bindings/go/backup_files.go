@@ -85,10 +85,15 @@ func (n *Node) BackupWith(ctx context.Context, o BackupOptions) (BackupResult, e
 	}), readBackupResult)
 }
 
+// SkipSeqNone, as the number of a restore's skipped sequence numbers, uses those of lost messages again.
+const SkipSeqNone = ^uint64(0)
+
 // RestoreOptions are the further options of RestoreWith.
 type RestoreOptions struct {
-	_       struct{} // fields may be added
-	SkipSeq uint64   // every channel continues this many sequence numbers later
+	_ struct{} // fields may be added
+	// SkipSeq lets every channel continue this many sequence numbers later, so that clients which have cached lost
+	// messages still get new ones. With 0, the restore chooses a million or more.
+	SkipSeq uint64
 	// FilesDir gets the backup's attachments: the folder that files.dir names. If it is empty, a running node
 	// uses its own folder, and a restore into a data directory leaves them out.
 	FilesDir string

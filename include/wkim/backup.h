@@ -126,7 +126,7 @@ WKIM_API int wkim_backup_check(const char *dir, wkim_backup *out);
  *
  * The result is the data of a node alone, with any id and as many slots as before; empty nodes
  * may join it.  It is no member of the old cluster: a member that lost its disk needs no backup, it
- * joins again with an empty directory. */
+ * joins again with an empty directory.  Its channels skip sequence numbers, as with wkim_restore. */
 WKIM_API int wkim_backup_restore(const char *dir, const char *data_dir, wkim_backup *out);
 
 /* `restoring` is 0 while the backup is only checked.  so_far is borrowed during the call. */
@@ -156,6 +156,7 @@ typedef struct wkim_backup_copy_options {
 WKIM_API int wkim_backup_copy_files(const wkim_backup_copy_options *options,
                                     wkim_backup_files *out);
 
+#define WKIM_SKIP_SEQ_NONE UINT64_MAX
 /* Set either data_dir or node. */
 typedef struct wkim_restore_options {
     size_t size;
@@ -164,7 +165,8 @@ typedef struct wkim_restore_options {
     const char *data_dir;
     wkim_node *node; /* a started or remote node of an empty cluster with the backup's slot count */
     /* Every channel continues so many sequence numbers later, so that clients which have cached
-     * lost messages still get new ones.  At most 1,000,000,000 over all restores. */
+     * lost messages still get new ones.  At most 1,000,000,000 over all restores.  With 0, the
+     * restore chooses a million or more.  WKIM_SKIP_SEQ_NONE uses the lost numbers again. */
     uint64_t skip_seq;
     wkim_backup_progress_fn progress; /* may be NULL */
     void *user;

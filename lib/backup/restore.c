@@ -20,6 +20,8 @@
 
 #define MARKER "RESTORING" /* a file in the data directory, until all is on disk */
 #define REPLICAS_NAME WK_LIT("restored_replicas") /* a node row of one byte */
+#define SKIP_LEAST 1000000 /* sequence numbers, unless the caller says how many */
+#define SKIP_SQUARED_PER_MS 100000 /* 10,000 times the square root of the seconds */
 
 struct restore {
     const char *dir;
@@ -35,7 +37,8 @@ struct restore {
     struct wk_txn *txn;           /* NULL: nothing is written */
     const struct wk_backup_sink *sink;
     bool sinks;                   /* this pass gives its rows to the sink */
-    uint64_t skip_seq;
+    uint64_t skip_seq; /* with chooses_skip, the least */
+    bool chooses_skip;
     struct im_restore_state state; /* the backup's index_offset and skip */
     struct wk_restore_files files;
     bool written[WK_SLOT_COUNT_MAX];
@@ -106,6 +109,28 @@ static int restore_check_skip(const struct restore *r)
         return WKIM_OK;
     return wk_fail(r->err, WKIM_EINVAL, "skip_seq: all restores together may skip %u numbers",
                    IM_SKIP_MAX);
+}
+
+static uint64_t restore_square_root(uint64_t n)
+{
+    uint64_t root = n;
+
+    while (root && root > n / root)
+        root = (root + n / root) / 2;
+    return root;
+}
+
+/* The skip of all restores together.  Unless the caller has named a number, it grows with the age
+ * of the backup, because more messages are lost, and because an earlier restore of this backup may
+ * have served clients and left no trace.  The square root lets the numbers last for old backups. */
+static uint64_t restore_total_skip(const struct restore *r)
+{
+    const uint64_t now_ms = wk_wall_ms(), made_ms = r->newest.unix_ms;
+    uint64_t total = r->state.skip + r->skip_seq;
+
+    if (r->chooses_skip && now_ms > made_ms)
+        total += restore_square_root((now_ms - made_ms) * SKIP_SQUARED_PER_MS);
+    return total < IM_SKIP_MAX ? total : IM_SKIP_MAX;
 }
 
 static int restore_note_state(struct restore *r, uint8_t column, wkim_slice rows)
@@ -320,7 +345,7 @@ static int restore_store(struct restore *r, const char *path)
         rc = wk_txn_new(&r->txn, store);
     if (rc == WKIM_OK)
         rc = restore_pass(r);
-    r->state.skip += r->skip_seq;
+    r->state.skip = restore_total_skip(r);
     if (r->newest.level < WK_LEVEL_FLOOR)
         r->newest.level = WK_LEVEL_FLOOR;
     if (rc == WKIM_OK)
@@ -477,7 +502,7 @@ static int restore_into_sink(struct restore *r)
         rc = restore_pass(r);
     if (rc == WKIM_OK) /* while the cluster is closed */
         rc = wk_restore_files_copy(&r->files, r->err);
-    r->state.skip += r->skip_seq;
+    r->state.skip = restore_total_skip(r);
     return rc == WKIM_OK ? r->sink->end(r->sink->user, &r->newest, &r->state) : rc;
 }
 
@@ -504,7 +529,9 @@ int wk_backup_read(const wkim_restore_options *o, const struct wk_backup_sink *s
     r->progress = o->progress;
     r->user = o->user;
     r->sink = sink;
-    r->skip_seq = o->skip_seq;
+    r->chooses_skip = !o->skip_seq && (data_dir || sink);
+    if (o->skip_seq != WKIM_SKIP_SEQ_NONE)
+        r->skip_seq = r->chooses_skip ? SKIP_LEAST : o->skip_seq;
     r->err = wk_error_begin();
     rc = restore_check_skip(r);
     if (rc == WKIM_OK && dir)

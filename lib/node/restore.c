@@ -18,6 +18,7 @@ struct run {
     uint32_t digest;
     bool closed;   /* this run has left the cluster closed so far */
     bool finishes; /* it only opens what an earlier run has stored */
+    bool names_skip; /* its caller has said how many numbers to skip */
 };
 
 /* ---- states ---------------------------------------------------------------------------------- */
@@ -270,7 +271,7 @@ static int restore_end(void *user, const struct wk_backup_head *head,
     uint64_t index = 0;
 
     if (r->finishes)
-        return s->skip == r->state.skip
+        return !r->names_skip || s->skip == r->state.skip
                    ? WKIM_OK
                    : wk_refuse(WKIM_EEXIST,
                                "an earlier restore of this backup was complete, and the "
@@ -295,7 +296,7 @@ static int restore_end(void *user, const struct wk_backup_head *head,
 
 static int restore_online(const wkim_restore_options *o, wkim_backup *out)
 {
-    struct run r = { .window.node = o->node };
+    struct run r = { .window.node = o->node, .names_skip = o->skip_seq != 0 };
     const struct wk_backup_sink sink = { restore_check, restore_begin, restore_rows, restore_end,
                                          &r };
     int rc = wkim_queue_new(&r.window.queue);

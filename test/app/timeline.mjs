@@ -56,7 +56,7 @@ async function restore(name, skip, meanwhile) {
   await server.stop();
   server.options.rootDir = `${server.folder}/${name}`;
   await server.configure();
-  execFileSync(server.binary, ['restore', dir, '--config', server.config, ...skip ? ['--skip-seq', skip] : []], { stdio: 'pipe' });
+  execFileSync(server.binary, ['restore', dir, '--config', server.config, '--skip-seq', skip || '0'], { stdio: 'pipe' });
   await server.start();
 }
 

@@ -46,7 +46,7 @@ class Backup(three.Running, unittest.TestCase):
         self.addCleanup(ben.close)
         self.change(node, "/message/send", from_uid="ann", channel_id="g0", channel_type=2, client_msg_no="new",
                     payload="eA==")
-        self.assertIsNotNone(ben.wait("RECV", messageSeq=2))
+        self.assertGreater(ben.wait("RECV", clientMsgNo="new")["messageSeq"], 1_000_001)
 
     def test_a_node_that_lags_saves_what_others_acknowledged(self):
         cluster = self.serve({"cluster": {"slotCount": SLOTS}})

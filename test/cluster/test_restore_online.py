@@ -83,7 +83,7 @@ class Online(restores.Restores, unittest.TestCase):
         self.assertTrue(node.ready())
         self.assertIn("damaged", self.finish(self.begin(node, newer[:-20] + bytes(20)), code=1))
         self.assert_closed(node)
-        self.assertIn("used again", self.shell(node, f"wk restore {older} --online"))
+        self.assertIn("used again", self.shell(node, f"wk restore {older} --online --skip-seq 0"))
         self.assert_has(node, self.acknowledged)
         self.assertEqual(self.say(node, "g0"), 3)
         self.assertNotIn("robot", str(node.call("GET", "/user/systemuids")))
@@ -104,7 +104,7 @@ class Online(restores.Restores, unittest.TestCase):
             saved = self.save(node)
             node.kill()
             node = self.single(options)
-            self.shell(node, f"wk restore {saved} --online")
+            self.shell(node, f"wk restore {saved} --online --skip-seq 0")
         self.say(node, "room")
         node.kill()
         hook.status = 200
@@ -137,6 +137,17 @@ class Skip(restores.Restores, unittest.TestCase):
                 self.say(node, group, client_msg_no=f"old{number}")
         self.say(node, "room", header={"sync_once": 1})
         self.saved = self.save(node)
+
+    def test_by_default_each_restore_of_a_backup_gives_numbers_that_no_client_has_seen(self):
+        seen = {"room": 3, "ben": 0}
+        for online in (False, True):
+            node = self.single(start=online)
+            self.assertIn("at least 1000000", self.shell(node, f"wk restore {self.saved}" + " --online" * online))
+            node = node if online else node.start()
+            for channel, kind in ("room", 2), ("ben", 1):   # The backup does not know the second.
+                numbers = [self.say(node, channel, channel_type=kind) for _ in range(5)]
+                self.assertGreater(numbers[0], max(seen[channel], 1_000_000))
+                seen[channel] = numbers[-1]
 
     def test_counts_and_pages_leave_out_the_gap(self):
         for online in (False, True):

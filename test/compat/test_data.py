@@ -91,14 +91,14 @@ class Copies(Case):
         for writer, reader in ((self.old.server, NEW), (NEW, self.old.server)):
             node = start(self.old.server, self.node())
             folder, verify = self.backup(writer, node)
-            command(reader, node, "restore", folder)
+            command(reader, node, "restore", folder, "--skip-seq", "0")
             self.assertEqual(status(start(reader, node))["level"], self.old.level)
             verify()
 
     def test_a_backup_of_the_old_release_restores_online(self):
         node = start(self.old.server, self.node())
         folder, verify = self.backup(self.old.server, node)
-        command(NEW, start(NEW, node), "restore", folder, "--online")
+        command(NEW, start(NEW, node), "restore", folder, "--online", "--skip-seq", "0")
         verify()
 
     def test_a_backup_of_the_new_level_needs_the_new_release(self):
@@ -106,7 +106,7 @@ class Copies(Case):
         folder, verify = self.backup(NEW, node)
         if self.old.level < LEVEL:
             self.assertIn("a newer version wrote", command(self.old.server, node, "restore", folder, code=1))
-        command(NEW, node, "restore", folder)
+        command(NEW, node, "restore", folder, "--skip-seq", "0")
         if self.old.level < LEVEL:
             self.assert_old_release_refuses(node)
         self.assertEqual(status(start(NEW, node))["level"], LEVEL)

@@ -145,7 +145,7 @@ class Recording(Case):
         def backup_is_whole() -> None:  # Changes of conversations may still be on their way from slot to slot.
             name, restored = f"now{next(numbers)}", self.empty()
             command(NEW, nodes[0], "backup", name)
-            command(NEW, restored, "restore", nodes[0].root / "data/backups" / name)
+            command(NEW, restored, "restore", nodes[0].root / "data/backups" / name, "--skip-seq", "0")
             self.assert_exports(restored, expected)
         srv.eventually(backup_is_whole, 20)
 
@@ -191,7 +191,7 @@ class Recorded(Recording):
         for count, flags in itertools.product(cluster_sizes(self.old), ([], ["--online"])):
             with self.subTest(count=count, flags=flags):
                 node = self.empty().start(60) if flags else self.empty()
-                command(NEW, node, "restore", self.recording / f"nodes-{count}/backup", *flags)
+                command(NEW, node, "restore", self.recording / f"nodes-{count}/backup", "--skip-seq", "0", *flags)
                 self.assert_exports(node, f"nodes-{count}/export")
 
     @needs(has_files)
@@ -220,7 +220,7 @@ class Recorded(Recording):
         for name, with_files in self.backups().items():
             with self.subTest(name):
                 node = self.empty()
-                command(NEW, node, "restore", self.recording / name)
+                command(NEW, node, "restore", self.recording / name, "--skip-seq", "0")
                 self.assertEqual(stored_level(node), max(FLOOR, self.old.level))
                 self.assert_whole(node.start(60), with_files)
 
@@ -229,7 +229,7 @@ class Recorded(Recording):
         for name, with_files in self.backups().items():
             with self.subTest(name):
                 node = self.empty().start(60)
-                command(NEW, node, "restore", self.recording / name, "--online")
+                command(NEW, node, "restore", self.recording / name, "--online", "--skip-seq", "0")
                 self.assert_whole(node, with_files)
 
     def test_the_stored_number_of_slots_counts(self) -> None:

@@ -25,7 +25,7 @@ def backup(w):
         invitations.make(w, c, None)
         saved.invitations.append(c.invitation)
         w.reach("a restore revives a code")
-    other = load(w, "restore", folder)
+    other = load(w, "restore", folder, "--skip-seq", "0")   # The model's numbers are dense.
     other.model = saved
     return other
 

@@ -111,7 +111,7 @@ def play(w, kinds, act, check, rounds):
         source_denies(w, w.model.groups[-1])
         check("after a denial by the source", following)
     assert not (differences := checksums.problems(w.nodes)), differences
-    restored = copies.load(w, "restore", backup, options=source.options)
+    restored = copies.load(w, "restore", backup, "--skip-seq", "0", options=source.options)
     restored.model = saved
     check_copy(restored, "after a restore")
     for change in actions.delete, actions.mark_read, actions.recall:

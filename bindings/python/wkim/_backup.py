@@ -14,6 +14,7 @@ from ._transfer import _tell
 
 OnMissingFile = Callable[[str], object]
 MISSING = ctypes.CFUNCTYPE(None, ctypes.c_void_p, ctypes.c_char_p)
+SKIP_SEQ_NONE = 2**64 - 1
 
 
 def backup_of(reply: Any) -> Backup:
@@ -45,7 +46,9 @@ def check_backup(folder: Path, *, on_missing: Optional[OnMissingFile] = None) ->
     return _read(LIB.wkim_backup_check_with, folder, on_missing)
 
 
-def _restore(folder: Path, files_dir: Optional[Path], on_missing: Optional[OnMissingFile], **members: Any) -> Backup:
+def _restore(folder: Path, files_dir: Optional[Path], on_missing: Optional[OnMissingFile], skip_seq: Optional[int], **members: Any) -> Backup:
+    if skip_seq is not None:
+        members["skip_seq"] = skip_seq or SKIP_SEQ_NONE
     with contextlib.ExitStack() as stack:
         if files_dir is not None:
             members["config"] = stack.enter_context(configuration({"files.dir": os.fsdecode(os.path.abspath(files_dir))}))
@@ -55,17 +58,17 @@ def _restore(folder: Path, files_dir: Optional[Path], on_missing: Optional[OnMis
     return done
 
 
-def restore(folder: Path, data_dir: Path, *, skip_seq: int = 0, files_dir: Optional[Path] = None,
+def restore(folder: Path, data_dir: Path, *, skip_seq: Optional[int] = None, files_dir: Optional[Path] = None,
             on_missing: Optional[OnMissingFile] = None) -> Backup:
     """Makes a new data directory from a backup.  Data that are there are never overwritten (EEXIST).
-    Every channel continues skip_seq sequence numbers later.
+    Every channel continues skip_seq sequence numbers later.  The default is a million or more, and 0 uses the lost numbers again.
 
     The backup's attachments go into files_dir, the folder that files.dir will name.  Without it, they are left out.
     on_missing is as for check_backup."""
     return _restore(folder, files_dir, on_missing, skip_seq=skip_seq, data_dir=terminated(data_dir))
 
 
-def restore_online(folder: Path, url: str, *, token: str = "", skip_seq: int = 0, files_dir: Optional[Path] = None,
+def restore_online(folder: Path, url: str, *, token: str = "", skip_seq: Optional[int] = None, files_dir: Optional[Path] = None,
                    on_missing: Optional[OnMissingFile] = None) -> Backup:
     """Restores into the running, empty cluster with this HTTP API and managerToken.  files_dir is its files.dir, as mounted here."""
     node, options = ctypes.c_void_p(), struct(RemoteOptionsC, urls=terminated(url), token=terminated(token))

@@ -33,6 +33,7 @@ struct GroupInfo : detail::Growing {
     std::map<std::string, int64_t> muted; // by uid: a Unix time in seconds, or WKIM_MUTE_ALWAYS
     uint64_t member_count = 0;
     GroupSettings settings; // max_members 0: no limit
+    std::string url;        // empty: the group has no link
 
     static GroupInfo from_reply(const wkim_reply *r)
     {
@@ -41,6 +42,7 @@ struct GroupInfo : detail::Growing {
         out.owner = detail::text(g.owner);
         out.member_count = g.member_count;
         out.settings = {g.who_adds, g.who_sends, g.max_members};
+        out.url = detail::text(g.url);
         for (size_t i = 0; const wkim_group_member *m = wkim_reply_group_member(r, i); i++) {
             if (m->role == WKIM_ROLE_ADMIN)
                 out.admins.push_back(detail::text(m->uid));
@@ -161,6 +163,14 @@ public:
         r.who_adds = s.who_adds;
         r.who_sends = s.who_sends;
         r.max_members = s.max_members;
+        return change(r);
+    }
+    // Only the back-end may set the link to what the group is about. An empty url removes it.
+    Call<> set_url(std::string_view id, std::string_view url)
+    {
+        wkim_group_request r = request(WKIM_GROUP_SETTINGS, id);
+        r.url = slice(url);
+        r.remove_url = url.empty();
         return change(r);
     }
     Call<> disband(std::string_view id) { return change(request(WKIM_GROUP_DISBAND, id)); }

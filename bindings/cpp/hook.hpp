@@ -68,6 +68,7 @@ struct GroupEvent : detail::Growing {
     std::string role, who_adds, who_sends;
     int64_t mute_until = 0;
     uint64_t max_members = 0;
+    std::string url;
 };
 
 // An item of msg.stream: a streamed answer that has ended.
@@ -170,7 +171,8 @@ inline GroupEvent group_event(Json j)
             j["who_adds"].text(),
             j["who_sends"].text(),
             j["mute_until"].number<int64_t>(),
-            j["max_members"].number()};
+            j["max_members"].number(),
+            j["url"].text()};
 }
 
 inline StreamEnd stream_end(Json j)

@@ -42,6 +42,7 @@ type GroupInfo struct {
 	Muted       map[string]int64 // by uid: a Unix time in seconds, or MuteAlways
 	MemberCount uint64
 	Settings    GroupSettings
+	URL         string // "": the group has no link
 }
 
 // Groups manages groups, each named by the ID of its Channel. Error.Refusal says why a call was
@@ -59,9 +60,9 @@ func (n *Node) BackendGroups() Groups { return Groups{node: n} }
 
 // groupChange is a request whose texts are still in Go's memory.
 type groupChange struct {
-	id, name, requestID, member, code string
-	uids                              []string
-	numbers                           C.wkim_group_request
+	id, name, requestID, member, code, url string
+	uids                                   []string
+	numbers                                C.wkim_group_request
 }
 
 func (g Groups) begin(action C.int32_t, c groupChange) starter {
@@ -70,6 +71,7 @@ func (g Groups) begin(action C.int32_t, c groupChange) starter {
 		r.size, r.action, r.login_uid, r.channel_id = C.sizeof_wkim_group_request, action, a.text(g.uid), a.text(c.id)
 		r.name, r.request_id, r.member = a.text(c.name), a.text(c.requestID), a.text(c.member)
 		r.uids, r.n_uids, r.code = a.texts(c.uids), C.size_t(len(c.uids)), a.text(c.code)
+		r.url = a.text(c.url)
 		return C.wkim_group_change(g.node.c, &r, a.queue, a.tag)
 	})
 }
@@ -150,6 +152,15 @@ func (g Groups) Configure(ctx context.Context, id string, s GroupSettings) error
 		who_adds: C.int32_t(s.WhoAdds), who_sends: C.int32_t(s.WhoSends), max_members: C.uint32_t(s.MaxMembers)}})
 }
 
+// SetURL sets the link to what the group is about, which only the back-end may. "" removes it.
+func (g Groups) SetURL(ctx context.Context, id, url string) error {
+	c := groupChange{id: id, url: url}
+	if url == "" {
+		c.numbers.remove_url = 1
+	}
+	return g.change(ctx, C.WKIM_GROUP_SETTINGS, c)
+}
+
 // Disband ends the group.
 func (g Groups) Disband(ctx context.Context, id string) error {
 	return g.change(ctx, C.WKIM_GROUP_DISBAND, groupChange{id: id})
@@ -161,7 +172,7 @@ func (g Groups) Info(ctx context.Context, id string) (GroupInfo, error) {
 		return C.wkim_group_get(g.node.c, a.text(g.uid), a.text(id), a.queue, a.tag)
 	}), func(r *C.wkim_reply) GroupInfo {
 		c := C.wkim_reply_group(r)
-		info := GroupInfo{Owner: text(c.owner), Muted: map[string]int64{}, MemberCount: uint64(c.member_count),
+		info := GroupInfo{Owner: text(c.owner), Muted: map[string]int64{}, MemberCount: uint64(c.member_count), URL: text(c.url),
 			Settings: GroupSettings{WhoAdds: GroupWho(c.who_adds), WhoSends: GroupWho(c.who_sends), MaxMembers: uint32(c.max_members)}}
 		for i := C.size_t(0); i < C.wkim_reply_count(r); i++ {
 			m := C.wkim_reply_group_member(r, i)

@@ -32,6 +32,7 @@ type GroupEvent struct {
 	WhoAdds     string      `json:"who_adds"`
 	WhoSends    string      `json:"who_sends"`
 	MaxMembers  int         `json:"max_members"`
+	URL         string      `json:"url"`
 }
 
 // OnReport sets the handler of new reports, which runs like those of Hooks. The configuration key

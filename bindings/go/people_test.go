@@ -71,6 +71,10 @@ func TestAnInvitationShowsTheGroupAndAdmits(t *testing.T) {
 	old := ok(ann.Invite(ctx, id, terms))
 	same(t, ok(ann.Joining(ctx, id)), wkim.GroupJoining{History: wkim.GroupHistoryJoined, Code: old, Options: terms})
 	same(t, bob.Join(ctx, id, old).(*wkim.Error).Refusal, "approval_required")
+	for _, url := range []string{"https://shop.example.com/orders/17", ""} {
+		must(t, node.BackendGroups().SetURL(ctx, id, url))
+		same(t, ok(ann.Info(ctx, id)).URL, url)
+	}
 	must(t, ann.SetHistory(ctx, id, wkim.GroupHistoryAll))
 	same(t, ok(bob.Preview(ctx, id, old)),
 		wkim.GroupPreview{Name: "Team", MemberCount: 1, History: wkim.GroupHistoryAll, Approval: true, Owner: "ann"})

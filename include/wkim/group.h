@@ -18,6 +18,7 @@ extern "C" {
 #endif
 
 #define WKIM_GROUP_UIDS_MAX 500 /* in one call */
+#define WKIM_GROUP_URL_BYTES_MAX 2048
 
 enum wkim_role { WKIM_ROLE_MEMBER = 1, WKIM_ROLE_ADMIN = 2, WKIM_ROLE_OWNER = 3 };
 enum wkim_group_who { WKIM_GROUP_ALL = 1, WKIM_GROUP_ADMINS = 2 };
@@ -32,7 +33,7 @@ enum wkim_group_action {
     WKIM_GROUP_LEAVE = 4,    /* needs login_uid */
     WKIM_GROUP_ROLE = 5,     /* member, role.  A new owner makes the previous one an admin */
     WKIM_GROUP_MUTE = 6,     /* member, mute_until */
-    WKIM_GROUP_SETTINGS = 7, /* who_adds, who_sends, max_members; 0 keeps the value */
+    WKIM_GROUP_SETTINGS = 7, /* who_adds, who_sends, max_members, url; 0 keeps the value */
     WKIM_GROUP_DISBAND = 8,
     WKIM_GROUP_UNBAN = 9,     /* uids.  wkim_channel_list_get with WKIM_LIST_DENY lists the bans */
     WKIM_GROUP_STAY_OUT = 10, /* as LEAVE.  With ban, no user can add login_uid again, until it is
@@ -70,6 +71,11 @@ typedef struct wkim_group_request {
     int64_t expires_at;   /* Unix time in seconds at which the code ends; 0: never */
     int32_t approval;     /* not 0: the code shows the group and its owner, but admits nobody */
     int32_t history;      /* SETTINGS, by the owner: enum wkim_group_history; 0 keeps it */
+    /* SETTINGS of a group, by the back-end only, from feature level 9: a link to what the group is
+     * about.  Its scheme is http, https, mailto or tel.  An empty one keeps the stored link. */
+    wkim_slice url;
+    int32_t remove_url; /* not 0: the group has no link afterwards */
+    int32_t reserved2;
 } wkim_group_request;
 
 typedef struct wkim_group_result {
@@ -106,6 +112,7 @@ typedef struct wkim_group {
     wkim_slice name;
     wkim_slice avatar;
     wkim_slice extra;
+    wkim_slice url; /* empty if the group has none, and from wkim_group_preview */
 } wkim_group;
 
 /* Answers wkim_group_result.  A change happens as a whole or not at all. */

@@ -14,10 +14,11 @@
  * actor unbanned and has set `admitted`, without the actor.  It is one more than the number of
  * those who have not written to the actor.
  * From level 6, JOIN has the actor in uids and the code that they gave, and INVITE has the
- * im_invite to store.  history is an enum wkim_group_history, or 0 to keep it. */
+ * im_invite to store.  history is an enum wkim_group_history, or 0 to keep it.
+ * From level 9, SETTINGS with sets_url replaces the link by url, which may be empty. */
 #define IM_GROUP_CHANGE_FIELDS(X) \
     X(key, key) X(str, actor) X(u8, action) X(str, uids) X(u8, role, history) \
-    X(u64, mute_until, slow_mode, through_seq) \
+    X(u64, mute_until, slow_mode, through_seq) X(tag1, sets_url) X(tag2_str, url) \
     X(flag, ban) X(u8, who_adds) X(u8, who_sends) X(u32, max_members) \
     X(str, request, code, invite) X(u64, content) X(tagged, strangers_plus_1) \
     X(u64, now_ms) X(flag, quiet) X(flag, webhook) X(str, admitted) X(bytes, profile, rules)
@@ -71,15 +72,16 @@ IM_REQUEST(im_group_joining, IM_GROUP_JOINING_FIELDS)
 /* A row of IM_TABLE_GROUP.  owned: it has had an owner, so it has one whenever it has members.
  * part: 0, or for a room from level 6 IM_ROLES_SPLIT or a bucket's number (channel/mutes.h).
  * From level 7 also IM_ROLES_LISTED, or IM_ROLES_ENTRY in the row of one entry (channel/entries.h).
- * invite: nothing, or for an owned group from level 6 an im_invite. */
+ * invite: nothing, or for an owned group from level 6 an im_invite.
+ * url: the link of a group, from level 9. */
 #define IM_ROLES_SPLIT 1
 #define IM_ROLES_FIRST_BUCKET 2
 #define IM_ROLES_BUCKETS 256
 #define IM_ROLES_LISTED (IM_ROLES_FIRST_BUCKET + IM_ROLES_BUCKETS)
 #define IM_ROLES_ENTRY (IM_ROLES_LISTED + 1)
 #define IM_ROLES_FIELDS(X) \
-    X(flag, owned) X(flag, all_add) X(flag, admins_send) X(u32, max_members) X(str, entries) \
-    X(tagged, part) X(bytes, invite)
+    X(flag, owned) X(tag1_str, url) X(flag, all_add) X(flag, admins_send) X(u32, max_members) \
+    X(str, entries) X(tagged, part) X(bytes, invite)
 IM_REQUEST(im_roles, IM_ROLES_FIELDS)
 /* code: 16 random bytes as hexadecimal digits.  expires_s: Unix time, or 0 for never.  The flag
  * comes first, so that the first byte is never the tag of `part`. */
@@ -125,7 +127,7 @@ static inline bool im_group_type_fits(const struct im_group_change *r)
     case WKIM_GROUP_ROLE: return r->uids.n && r->role != WKIM_ROLE_OWNER;
     case WKIM_GROUP_REMOVE: return r->uids.n && r->ban;
     case WKIM_GROUP_SETTINGS:
-        return !r->who_adds && !r->max_members && !r->history &&
+        return !r->who_adds && !r->max_members && !r->history && !r->sets_url &&
                r->slow_mode <= im_setting_to_log(IM_SLOW_MODE_MAX_S);
     default: return r->action == WKIM_GROUP_CLEAR;
     }

@@ -183,6 +183,28 @@ class Groups(srv.Running, unittest.TestCase):
             g = self.ann.ok("/group/create", uids=["bob"])
             self.assertEqual(self.bob.ok("/profiles", channels=[g])["channels"][0]["name"], given)
 
+    def test_only_the_back_end_sets_the_link(self):
+        hook = Receiver()
+        self.addCleanup(hook.close)
+        self.start(webhook={"httpAddr": f"http://127.0.0.1:{hook.port}/hook"})
+        g, url = self.create("bob"), 'https://shop.example.com/bestellungen/ü?a="17"'
+        self.backend("/group/settings", url=url)
+        for other in "https://example.com/", "":
+            self.assertEqual(self.ann.refusal("/group/settings", url=other, **g), FORBIDDEN)
+        for bad in "javascript:alert(1)", "/orders/17", "https://", " https://a", "https://a/\n", "https://" + "a" * 2041, 17:
+            status, answer = self.server.post("/group/settings", {**g, "url": bad})
+            self.assertEqual((status, "url" in answer["msg"]), (400, True), (bad, answer))
+        self.ann.ok("/group/settings", who_adds="all", **g)
+        self.backend("/group/settings", who_sends="all", url=None)
+        code = self.ann.ok("/group/invite", **g)["code"]
+        self.assertNotIn("url", self.cat.ok("/group/preview", code=code, **g))
+        for more in {}, {"include": ["joining"]}:
+            self.assertEqual(self.bob.ok("/group/info", **g, **more)["url"], url)
+        self.backend("/group/settings", url="")
+        self.assertNotIn("url", self.bob.ok("/group/info", **g))
+        srv.eventually(lambda: self.assertEqual(
+            [change.get("url") for _, body in hook.all("group.change") for change in body], [None, url, url, url, None]))
+
     def test_limits_and_bad_requests(self):
         self.start(storage={"sync": False})
         g = self.create(*(long := [f"{i:03}" + "x" * 2031 for i in range(199)]))

@@ -63,8 +63,11 @@ void commands_group_change(struct commands *c, struct wk_buf *out)
         r.key.type = WKIM_CHANNEL_LIVE;
     if (current)
         groups_invitation(&r, &invitation);
-    if (r.action == WKIM_GROUP_SETTINGS)
+    if (r.action == WKIM_GROUP_SETTINGS) {
         r.history = (uint8_t)(current ? r.role % 3 : 0);
+        r.sets_url = current && !r.actor.n;
+        r.url = r.sets_url && r.who_sends ? WK_LIT("https://example.com/") : WK_LIT("");
+    }
     const struct im_heir heir = im_heir_of(WK_LIT("u1"), r.who_sends);
     const struct im_group_rules rules = { .current = true,
                                           .admins_mute = r.webhook,

@@ -618,6 +618,10 @@ static void invitations()
     CHECK(joining.code == old && joining.history == WKIM_GROUP_HISTORY_JOINED);
     CHECK(joining.options.expires_at == 1LL << 32 && joining.options.approval);
     CHECK(bob.join(id, old).result().error().refusal == "approval_required");
+    for (const std::string url : {"https://shop.example.com/orders/17", ""}) {
+        Groups(node).set_url(id, url).get();
+        CHECK(ann.info(id).get().url == url);
+    }
     ann.set_history(id, WKIM_GROUP_HISTORY_ALL).get();
     const GroupPreview preview = bob.preview(id, old).get();
     CHECK(preview.name == "Team" && preview.member_count == 1 && preview.owner == "ann");

@@ -80,6 +80,9 @@ class Embedded(Served):
         self.assertEqual(groups.joining(team, login_uid="ann"),
                          wkim.GroupJoining(history=wkim.GroupHistory.JOINED, code=old, expires_at=2**32, approval=True))
         self.assertEqual(self.refusal(groups.join, team, old, login_uid="bob"), "approval_required")
+        for url in "https://shop.example.com/orders/17", "":
+            groups.set_url(team, url)
+            self.assertEqual(groups.info(team, login_uid="ann").url, url)
         groups.set_history(team, wkim.GroupHistory.ALL, login_uid="ann")
         self.assertEqual(groups.preview(team, old, login_uid="bob"), wkim.GroupPreview(
             name="Team", avatar="", extra="", member_count=1, history=wkim.GroupHistory.ALL, approval=True, owner="ann"))

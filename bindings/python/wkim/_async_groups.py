@@ -69,6 +69,10 @@ class Groups:
         await self._change(GroupAction.SETTINGS, login_uid, channel_id, who_adds=who_adds or 0,
                            who_sends=who_sends or 0, max_members=max_members or 0)
 
+    async def set_url(self, channel_id: str, url: str) -> None:
+        """Sets the link to what the group is about, as the back-end.  "" removes it."""
+        await self._change(GroupAction.SETTINGS, None, channel_id, url=put(url), remove_url=int(not url))
+
     async def disband(self, channel_id: str, *, login_uid: Optional[str] = None) -> None:
         await self._change(GroupAction.DISBAND, login_uid, channel_id)
 

@@ -58,6 +58,7 @@ class GroupInfo:
     who_adds: GroupWho
     who_sends: GroupWho
     max_members: int  # 0: no limit
+    url: str = ""  # "": the group has no link
 
 
 @dataclass(frozen=True)
@@ -117,6 +118,7 @@ class GroupEvent:
     who_adds: Optional[str] = None
     who_sends: Optional[str] = None
     max_members: Optional[int] = None
+    url: Optional[str] = None
 
 
 def actor(login_uid: Optional[str]) -> _abi.Slice:
@@ -150,7 +152,7 @@ def read_group(reply: int) -> GroupInfo:
     return GroupInfo(owner=group.owner, admins=[m.uid for m in members if m.role == Role.ADMIN],
                      muted={m.uid: m.mute_until for m in members if m.mute_until}, member_count=group.member_count,
                      who_adds=GroupWho(group.who_adds), who_sends=GroupWho(group.who_sends),
-                     max_members=group.max_members)
+                     max_members=group.max_members, url=group.url)
 
 
 def read_code(reply: int) -> str:

@@ -40,6 +40,8 @@ export interface GroupInfo extends GroupSettings {
   owner: string;
   member_count: number;
   max_members: number;
+  /** A link to what the group is about, if the back-end has set one. */
+  url?: string;
   /** The user's own. */
   role: Role;
   /** The user's own, in Unix seconds; 0 is off and -1 is always. */

@@ -20,7 +20,7 @@
 
 struct group_body {
     wkim_slice login_uid, channel_id, name, request_id, member, role, who_adds, who_sends, cursor;
-    wkim_slice history, code;
+    wkim_slice history, code, url;
     struct wk_strs uids, include;
     int64_t mute_until, max_members, slow_mode, expires_at;
     uint64_t through_seq;
@@ -39,8 +39,8 @@ static const struct wk_field remove_fields[] = { GROUP, F(uids, STRS), F(ban, BO
 static const struct wk_field member_fields[] = { GROUP, F(member, STR), F(role, STR),
                                                  F(mute_until, I64) };
 static const struct wk_field settings_fields[] = {
-    GROUP,          F(who_adds, STR), F(who_sends, STR), F(max_members, I64), F(slow_mode, I64),
-    F(history, STR)
+    GROUP,           F(who_adds, STR), F(who_sends, STR), F(max_members, I64), F(slow_mode, I64),
+    F(history, STR), F(url, STR)
 };
 static const struct wk_field leave_fields[] = { GROUP, F(stay_out, BOOL) };
 static const struct wk_field bans_fields[] = { GROUP, F(cursor, STR), F(limit, U32) };
@@ -179,6 +179,8 @@ void wk_api_group_change(struct wk_req *r)
         .ban = json_is_true(b.ban) || json_is_true(b.stay_out),
         .slow_mode = wk_group_slow_mode_swap(slows ? b.slow_mode : -1),
         .history = wk_text_choice(histories, b.history),
+        .url = b.url,
+        .remove_url = b.url.p && !b.url.n,
     };
 
     group_call(r, adds ? group_on_added : wk_coded_then_ok,
@@ -259,6 +261,10 @@ static void group_on_info(struct wk_http_call *c, const wkim_reply *reply)
     wk_jsonbuf_member_cstr(&b, "role", roles[g->role]);
     wk_jsonbuf_lit(&b, ",\"mute_until\":");
     wk_jsonbuf_i64(&b, g->mute_until);
+    if (g->url.n) {
+        wk_jsonbuf_lit(&b, ",\"url\":");
+        wk_jsonbuf_str(&b, g->url);
+    }
     if (wkim_reply_room_state(reply))
         group_put_room(&b, wkim_reply_room_state(reply));
     if (group_includes_joining(c->req->state))

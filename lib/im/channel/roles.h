@@ -13,6 +13,8 @@
 struct im_roles im_roles_from(wkim_slice row);
 bool im_roles_valid(uint8_t channel_type, wkim_slice row);
 bool im_invite_valid(wkim_slice bytes); /* exactly one im_invite, expired or not */
+/* Why this cannot be the link of a group, or NULL.  An empty one can. */
+const char *im_group_url_problem(wkim_slice url);
 /* The key of the row with this `part`.  That of the main row is a prefix of all the others. */
 wkim_slice im_roles_key(struct wk_key *k, const struct wk_channel_key *key, uint64_t part);
 uint64_t im_roles_bucket_of(wkim_slice uid); /* the `part` for this user's mute in a room */
@@ -27,7 +29,7 @@ int im_roles_load(struct im_slot *is, struct im_channel *ch);
 /* Looks at this one row.  See im_standing_of below, and im_standing_get in mutes.h. */
 struct im_standing im_roles_find(struct im_roles roles, wkim_slice uid);
 wkim_slice im_roles_owner(struct im_roles roles); /* empty: none */
-/* Appends who_adds, who_sends and max_members to an open JSON object that has members. */
+/* Appends who_adds, who_sends, max_members and any url to an open JSON object that has members. */
 void im_roles_settings_json(struct wk_buf *out, struct im_roles roles);
 static inline bool im_is_muted(struct im_standing s, uint64_t now_ms)
 {

@@ -1,5 +1,7 @@
 /* Reads the row of a group's roles.  Any thread. */
 #include "im/channel/roles.h"
+#include <strings.h>
+#include "base/json.h"
 #include "im/channel/channel.h"
 #include "im/channel/revision.h"
 
@@ -33,6 +35,29 @@ bool im_invite_valid(wkim_slice bytes)
            invite.code.n == IM_INVITE_CODE_BYTES && wk_slice_is_utf8(invite.code);
 }
 
+const char *im_group_url_problem(wkim_slice url)
+{
+    static const char *const schemes[] = { "https://", "http://", "mailto:", "tel:" };
+
+    if (!url.n)
+        return NULL;
+    if (url.n > WKIM_GROUP_URL_BYTES_MAX)
+        return "url is longer than 2048 bytes";
+    if (!wk_slice_is_utf8(url))
+        return "url is not UTF-8";
+    for (size_t i = 0; i < url.n; i++) {
+        if (url.p[i] <= ' ' || url.p[i] == 0x7f)
+            return "url has a blank or a control character, which must be percent-encoded";
+    }
+    for (size_t i = 0; i < sizeof(schemes) / sizeof(*schemes); i++) {
+        const size_t n = strlen(schemes[i]);
+
+        if (url.n > n && !strncasecmp((const char *)url.p, schemes[i], n))
+            return NULL;
+    }
+    return "url must be an address that begins with https://, http://, mailto: or tel:";
+}
+
 bool im_roles_valid(uint8_t channel_type, wkim_slice row)
 {
     wkim_slice previous = WK_LIT("");
@@ -43,6 +68,8 @@ bool im_roles_valid(uint8_t channel_type, wkim_slice row)
     if (row.n > (size_t)2 * IM_ROLES_BYTES_MAX || im_roles_decode(&roles, row) != WKIM_OK)
         return false;
     if (roles.invite.n && !(roles.owned && im_invite_valid(roles.invite)))
+        return false;
+    if (roles.url.n && (channel_type != WKIM_CHANNEL_GROUP || im_group_url_problem(roles.url)))
         return false;
     struct wk_cursor c = wk_cursor(roles.entries);
     for (; im_standing_next(&s, &c); previous = s.uid) {
@@ -165,4 +192,8 @@ void im_roles_settings_json(struct wk_buf *out, struct im_roles roles)
     wk_buf_printf(out, ",\"who_adds\":\"%s\",\"who_sends\":\"%s\",\"max_members\":%u",
                   roles.all_add ? "all" : "admins", roles.admins_send ? "admins" : "all",
                   roles.max_members);
+    if (roles.url.n) {
+        wk_buf_printf(out, ",\"url\":");
+        wk_json_quote(out, roles.url, WK_JSON_PLAIN);
+    }
 }

@@ -172,6 +172,8 @@ static int apply_settings(struct change *x)
         roles.admins_send = x->r.who_sends == WKIM_GROUP_ADMINS;
     if (x->r.max_members)
         roles.max_members = x->r.max_members;
+    if (x->r.sets_url)
+        roles.url = x->r.url;
     if (x->r.slow_mode && x->r.key.type == WKIM_CHANNEL_LIVE) {
         x->e.ch->row.slow_mode_s = im_setting_after(x->e.ch->row.slow_mode_s, x->r.slow_mode);
         x->e.ch->row.updated_ms = x->r.now_ms;

@@ -95,9 +95,9 @@ static int judge_role_needed(struct im_roles roles, const struct im_group_change
     switch (r->action) {
     case WKIM_GROUP_ADD: return roles.all_add ? WKIM_ROLE_MEMBER : WKIM_ROLE_ADMIN;
     case WKIM_GROUP_SETTINGS:
-        return r->max_members ? WKIM_ROLE_OWNER + 1
-               : r->history   ? WKIM_ROLE_OWNER
-                              : WKIM_ROLE_ADMIN;
+        if (r->max_members || r->sets_url)
+            return WKIM_ROLE_OWNER + 1;
+        return r->history ? WKIM_ROLE_OWNER : WKIM_ROLE_ADMIN;
     case WKIM_GROUP_INVITE:
     case WKIM_GROUP_END_INVITE:
     case WKIM_GROUP_CLEAR: return WKIM_ROLE_ADMIN;

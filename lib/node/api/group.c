@@ -4,11 +4,13 @@
 #include <stdio.h>
 #include <stdlib.h>
 #include "base/hex.h"
+#include "base/level.h"
 #include "crypto/crypto.h"
 #include "im/channel/roles.h"
 #include "im/profile.h"
 #include "node/client.h"
 #include "node/flags.h"
+#include "node/level.h"
 #include "node/people.h"
 #include "node/rooms.h"
 
@@ -146,7 +148,7 @@ static int group_fill_info(const struct wk_api_call *a, struct wkim_reply *r)
                     .who_adds = roles.all_add ? WKIM_GROUP_ALL : WKIM_GROUP_ADMINS,
                     .who_sends = roles.admins_send ? WKIM_GROUP_ADMINS : WKIM_GROUP_ALL,
                     .history = info.history, .approval = invite.approval,
-                    .expires_at = (int64_t)invite.expires_s, .code = invite.code);
+                    .expires_at = (int64_t)invite.expires_s, .code = invite.code, .url = roles.url);
     return WKIM_OK;
 }
 
@@ -340,8 +342,28 @@ static int group_take_code(wkim_slice *out, char word[IM_INVITE_CODE_BYTES], wki
     return rc;
 }
 
+static int group_take_url(struct im_group_change *r, const wkim_group_request *g)
+{
+    const int rc = wk_api_check_given("url", g->url.p, g->url.n);
+    const char *problem = rc == WKIM_OK ? im_group_url_problem(g->url) : NULL;
+
+    r->sets_url = g->url.n || g->remove_url;
+    r->url = g->url;
+    if (problem)
+        return wk_refuse(WKIM_EINVAL, "%s", problem);
+    if (g->url.n && g->remove_url)
+        return wk_refuse(WKIM_EINVAL, "give either url or remove_url");
+    if (r->sets_url && r->key.type != WKIM_CHANNEL_GROUP)
+        return wk_refuse(WKIM_EINVAL, "url is for groups, which have channel_type 2");
+    return rc;
+}
+
 static int group_take_settings(struct im_group_change *r, const wkim_group_request *g)
 {
+    const int rc = group_take_url(r, g);
+
+    if (rc != WKIM_OK)
+        return rc;
     if ((uint32_t)g->who_adds > WKIM_GROUP_ADMINS)
         return wk_refuse(WKIM_EINVAL, "who_adds must be all or admins");
     if ((uint32_t)g->who_sends > WKIM_GROUP_ADMINS)
@@ -357,10 +379,11 @@ static int group_take_settings(struct im_group_change *r, const wkim_group_reque
     r->history = (uint8_t)g->history;
     r->max_members = g->max_members;
     r->slow_mode = im_setting_to_log(wk_group_slow_mode_swap(g->slow_mode));
-    return g->who_adds || g->who_sends || g->max_members || g->slow_mode || g->history
+    return g->who_adds || g->who_sends || g->max_members || g->slow_mode || g->history ||
+                   r->sets_url
                ? WKIM_OK
                : wk_refuse(WKIM_EINVAL,
-                           "name who_adds, who_sends or max_members, or slow_mode or history");
+                           "name who_adds, who_sends or max_members, or slow_mode, history or url");
 }
 
 /* Whether this kind of channel has the action. */
@@ -523,6 +546,8 @@ int wkim_group_change(wkim_node *n, const wkim_group_request *request, wkim_queu
         rc = group_take_code(&r.code, code, g.code);
     if (rc == WKIM_OK)
         rc = group_check_action(n, &r);
+    if (rc == WKIM_OK && r.sets_url)
+        rc = wk_api_require_level(n, WK_LEVEL_9, "a group's url");
     if (rc == WKIM_OK && g.action == WKIM_GROUP_CREATE)
         rc = group_identify(n, &r, &identity, &g);
     if (rc == WKIM_OK && g.action == WKIM_GROUP_INVITE) {

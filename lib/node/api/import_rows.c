@@ -2,6 +2,7 @@
 #include "node/api/import.h"
 #include <wkim/channel.h>
 #include "base/hash.h"
+#include "base/level.h"
 #include "base/limits.h"
 #include "im/channel/roles.h"
 #include "im/flag_requests.h"
@@ -13,6 +14,7 @@
 #include "im/state_requests.h"
 #include "im/update/update.h"
 #include "im/row_forms.h"
+#include "node/level.h"
 
 #define ROW_BYTES_MAX (WK_WAL_RECORD_BYTES_MAX / 2)
 #define K(kind) (1u << WK_ITEM_##kind)
@@ -193,6 +195,12 @@ static int import_group(struct importing *i, const struct wk_item *item)
 {
     if (!im_roles_valid(item->channel_type, item->value))
         return import_leave_out(i, item, "its value is not the roles of a group");
+    if (im_roles_from(item->value).url.n) {
+        const int rc = wk_api_require_level(i->node, WK_LEVEL_9, "a group's url");
+
+        if (rc != WKIM_OK)
+            return rc;
+    }
     im_channel_key_encode(&i->row, item->channel_type, item->channel_id);
     wk_buf_bytes(&i->row, item->value.p, item->value.n);
     return import_put(i, item, IM_IMPORT_GROUP);

@@ -21,6 +21,7 @@
 #define STATUS_S 5
 #define LOG_EVERY_S 10 /* progress, unless it goes to a terminal */
 #define MISSING_SHOWN 20
+#define EXIT_DAMAGED_FILES 3 /* check-backup: all can be restored but some attachments */
 /* wkim-backup sets this variable to "folder" or "restic".  It then reads two lines from SCRIPT_FD:
  * "saved" after the messages, and "ready FOLDER" after the attachments.  The backup counts only
  * if it answers with "stored" on standard input, which it does when all is in its final place.
@@ -171,6 +172,9 @@ static int backup_copy_files(const struct watch *w)
                 (unsigned long long)done.files, (unsigned long long)done.copied);
     else
         fprintf(stderr, "backup: only the messages were saved: %s\n", wkim_last_error()->text);
+    if (done.damaged)
+        fprintf(stderr, "backup: %llu damaged attachments were left out: see `status`\n",
+                (unsigned long long)done.damaged);
     free(f.chunk.text);
     wk_ask_end(&f.chunk);
     return rc != WKIM_OK;
@@ -237,11 +241,11 @@ static int backup_to_folder(const struct watch *w, const char *name, json_t **an
     char path[200];
 
     if (strlen(previous) > 100 || previous[strcspn(previous, "/ &#%+?")]) {
-        fprintf(stderr, "backup: with --files, --previous takes the name of a backup\n");
+        fprintf(stderr, "backup: --previous takes the name of a backup\n");
         return 1;
     }
-    (void)snprintf(path, sizeof(path), "/cluster/backup%s%s",
-                   w->o->files ? "?files=1&previous=" : "", previous);
+    (void)snprintf(path, sizeof(path), "/cluster/backup?files=%d&previous=%s", !w->o->no_files,
+                   previous);
     json_t *ask = json_pack("{ss}", "name", name);
     char *body = json_dumps(ask, 0);
     const int rc = wk_ask_and_wait(w->cfg, path, body ? body : "{}", answer);
@@ -296,8 +300,11 @@ static void backup_tell_files(const json_t *answer)
     if (json_is_true(json_object_get(answer, "bucket")))
         fprintf(stderr, "backup: the attachments in the bucket are not included\n");
     if (dir)
-        fprintf(stderr, "backup: the attachments in %s are not included: use wkim-backup, --files "
-                        "or --files-to\n", dir);
+        fprintf(stderr, "backup: the attachments in %s are not included, so this does not count "
+                        "as the last good backup. A stream saves them with --files-to\n", dir);
+    if (backup_number(answer, "files_damaged"))
+        fprintf(stderr, "backup: %lld damaged attachments were left out: see `status`\n",
+                backup_number(answer, "files_damaged"));
 }
 
 int wk_backup_command(const wkim_config *cfg, const struct wk_options *o)
@@ -349,6 +356,11 @@ static void backup_note_missing(void *user, const char *id)
         (void)snprintf(l->missing[l->n_missing++], sizeof(l->missing[0]), "%s", id);
 }
 
+static void backup_note_damaged(void *, const char *id)
+{
+    fprintf(stderr, "damaged attachment: %s\n", id);
+}
+
 static void backup_tell_restored(const char *command, const wkim_backup_files *files,
                                  const struct loading *l)
 {
@@ -361,6 +373,9 @@ static void backup_tell_restored(const char *command, const wkim_backup_files *f
         fprintf(stderr, "%s: attachments are not included. That needs a backup with files, a "
                         "configuration whose files.dir this host can see, and --files-from beside "
                         "--data. You can still copy them: cp -r BACKUP/files/. FOLDER\n", command);
+    if (files->damaged)
+        fprintf(stderr, "%s: %llu attachments of the backup are damaged\n", command,
+                (unsigned long long)files->damaged);
     if (files->missing)
         fprintf(stderr, "%s: the backup lacks %llu attachments that messages carry%s\n", command,
                 (unsigned long long)files->missing,
@@ -391,7 +406,8 @@ int wk_restore_command(const wkim_config *cfg, const struct wk_options *o, const
                                       .skip_seq = backup_skip_seq(o->skip_seq),
                                       .progress = backup_show_loading, .user = &l, .config = cfg,
                                       .files_from = o->files_from, .files = &files,
-                                      .missing = backup_note_missing, .no_files = o->no_files};
+                                      .missing = backup_note_missing, .no_files = o->no_files,
+                                      .damaged = backup_note_damaged, .quick = o->quick};
     char when[40] = "";
     struct tm tm;
 
@@ -424,7 +440,24 @@ int wk_restore_command(const wkim_config *cfg, const struct wk_options *o, const
         printf("restore: every channel continues at least 1000000 sequence numbers later\n");
     if (data_dir || node)
         printf("restore: users who were erased after the backup are back:\n  " WK_ERASE_AGAIN "\n");
-    return 0;
+    return files.damaged && !data_dir && !node ? EXIT_DAMAGED_FILES : 0;
+}
+
+int wk_restore_lost_files(const wkim_config *cfg, const struct wk_options *o)
+{
+    wkim_backup_files files = WKIM_INIT(wkim_backup_files);
+    struct loading l = {.began = time(NULL)};
+    const wkim_restore_options how = {.size = sizeof(how), .dir = o->word, .user = &l,
+                                      .config = cfg, .files = &files,
+                                      .missing = backup_note_missing, .lost_files = 1};
+
+    if (wkim_restore(&how, NULL) != WKIM_OK) {
+        fprintf(stderr, "restore: %s\n", wkim_last_error()->text);
+        return 1;
+    }
+    printf("restore: %llu lost attachments are back\n", (unsigned long long)files.files);
+    backup_tell_restored("restore", &(wkim_backup_files){.missing = files.missing}, &l);
+    return files.missing ? 1 : 0;
 }
 
 int wk_restore_online(const wkim_config *cfg, const struct wk_options *o)

@@ -60,7 +60,8 @@ struct wk_options {
     int dry_run, follow, lossy, merge, continues; /* import */
     int allow_emptying;                           /* import --continue */
     int partial, dedup;                           /* backup */
-    int files, no_files;                          /* backup; export and restore */
+    int files, no_files;                          /* backup; also export and restore */
+    int lost_files, quick;                        /* restore; check-backup */
     const char *files_to, *previous, *files_from; /* backup; restore.  NULL: not given */
     int yes;                                      /* proceed, recover */
     int online;                                   /* restore */

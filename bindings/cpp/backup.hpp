@@ -27,7 +27,7 @@ struct BackupChunk {
 };
 
 // Read it to its end, store the bytes, then confirm(). The destructor cancels an open stream.
-// A stream has no attachments, and confirm() prints a warning if the node has some.
+// A stream has no attachments, so if the node has some, it is not the last good backup.
 class BackupStream {
 public:
     explicit BackupStream(Caller &caller) : caller_(caller) {}

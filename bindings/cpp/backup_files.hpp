@@ -11,7 +11,7 @@ namespace wkim {
 
 struct BackupOptions {
     std::string dir{};
-    bool files = false;     // saves the attachments of files.dir too, and is good only with them
+    bool files = true;      // false: without the attachments, so it is not the last good backup
     std::string previous{}; // an earlier backup, whose attachments become hard links
 };
 
@@ -29,6 +29,8 @@ struct RestoreOptions {
     uint64_t skip_seq = 0;
     // Gets the id of each attachment that messages carry and the backup lacks. May be empty.
     std::function<void(std::string_view file_id)> missing{};
+    // Gets the id of each attachment of the backup that is damaged. May be empty.
+    std::function<void(std::string_view file_id)> damaged{};
 };
 
 struct ExportFiles {
@@ -85,6 +87,10 @@ template <class F> Result<BackupResult> load_backup(F function, const RestoreOpt
         State &s = *static_cast<State *>(user);
         s.callbacks.guarded(s.what.missing, file_id);
     };
+    o.damaged = [](void *user, const char *file_id) {
+        State &s = *static_cast<State *>(user);
+        s.callbacks.guarded(s.what.damaged, file_id);
+    };
     const Result<> r = check(function(&o, &done.backup));
     state.callbacks.rethrow();
     return r ? Result<BackupResult>(done) : r.error();
@@ -101,16 +107,19 @@ inline Call<BackupResult> Caller::backup_with(const BackupOptions &what)
         wkim_backup_options o = WKIM_INIT(wkim_backup_options);
         o.dir = what.dir.c_str();
         o.previous = what.previous.empty() ? nullptr : what.previous.c_str();
-        o.files = what.files;
+        o.no_files = !what.files;
         return wkim_node_backup_with(n, &o, q, tag);
     });
 }
 
-// As check_backup. Attachments that the backup lacks are no error: files.missing counts them.
+// As check_backup. Attachments that are missing or damaged are no error: `files` counts them.
 inline Result<BackupResult> check_backup_with(const std::string &dir,
-                                              std::function<void(std::string_view)> missing = {})
+                                              std::function<void(std::string_view)> missing = {},
+                                              std::function<void(std::string_view)> damaged = {})
 {
-    return detail::load_backup(wkim_backup_check_with, {.dir = dir, .missing = std::move(missing)});
+    return detail::load_backup(
+        wkim_backup_check_with,
+        {.dir = dir, .missing = std::move(missing), .damaged = std::move(damaged)});
 }
 
 // Restores the messages and the attachments. Blocks.

@@ -21,7 +21,7 @@ func readBackup(b *C.wkim_backup) Backup {
 }
 
 // Backup saves the node's data into the folder dir while it goes on serving.  ErrExists: the folder has
-// a backup of this node already.  It leaves attachments out, and logs that; BackupWith can save them.
+// a backup of this node already.  It saves the attachments of files.dir too.
 func (n *Node) Backup(ctx context.Context, dir string) (Backup, error) {
 	return withWarnings(n.BackupWith(ctx, BackupOptions{Dir: dir}))
 }

@@ -26,12 +26,13 @@ type BackupFiles struct {
 	Files, Bytes uint64   // that it has saved, found or restored
 	Copied       uint64   // of those files; the target or the previous backup had the others
 	Missing      uint64   // for a check or a restore: messages carry them, and the backup lacks them
+	Damaged      uint64   // they do not match their digest, and were left out
 	LeftOut      LeftOut
 }
 
 func readBackupFiles(f *C.wkim_backup_files) BackupFiles {
 	return BackupFiles{Files: uint64(f.files), Bytes: uint64(f.bytes), Copied: uint64(f.copied),
-		Missing: uint64(f.missing), LeftOut: LeftOut(f.left_out)}
+		Missing: uint64(f.missing), Damaged: uint64(f.damaged), LeftOut: LeftOut(f.left_out)}
 }
 
 func newBackupFiles(a *arguments) *C.wkim_backup_files {
@@ -60,6 +61,9 @@ func withWarnings(done BackupResult, err error) (Backup, error) {
 	if done.Files.Missing > 0 {
 		log.Printf("wkim: warning: the backup lacks %d attachments that its messages carry", done.Files.Missing)
 	}
+	if done.Files.Damaged > 0 {
+		log.Printf("wkim: warning: %d attachments are damaged", done.Files.Damaged)
+	}
 	return done.Backup, err
 }
 
@@ -67,7 +71,8 @@ func withWarnings(done BackupResult, err error) (Backup, error) {
 type BackupOptions struct {
 	_        struct{} // fields may be added
 	Dir      string
-	Files    bool   // save the attachments of files.dir too; the backup is then good only with them
+	Files    bool   // save the attachments of files.dir, which is the default
+	NoFiles  bool   // leave them out; the backup then does not count as the last good one
 	Previous string // the folder of an earlier backup; the attachments that it has become hard links
 }
 
@@ -77,7 +82,8 @@ func (n *Node) BackupWith(ctx context.Context, o BackupOptions) (BackupResult, e
 		return BackupResult{}, err
 	}
 	return call(ctx, n, request(func(a *arguments) C.int {
-		options := C.wkim_backup_options{size: C.sizeof_wkim_backup_options, dir: a.cString(o.Dir), files: C.int32_t(flag(o.Files))}
+		options := C.wkim_backup_options{size: C.sizeof_wkim_backup_options, dir: a.cString(o.Dir),
+			files: C.int32_t(flag(o.Files)), no_files: C.int32_t(flag(o.NoFiles))}
 		if o.Previous != "" {
 			options.previous = a.cString(o.Previous)
 		}
@@ -103,7 +109,8 @@ type RestoreOptions struct {
 }
 
 // CheckBackupWith is CheckBackup that also looks at the attachments. Those that the backup lacks are no error:
-// Files.Missing counts them, and onMissing, which may be nil, gets the id of each.
+// Files.Missing counts them, and onMissing, which may be nil, gets the id of each. Files.Damaged counts those
+// that do not match their digest.
 func CheckBackupWith(ctx context.Context, dir string, onMissing func(fileID string)) (BackupResult, error) {
 	return loadBackup(ctx, dir, RestoreOptions{OnMissing: onMissing}, func(o *C.wkim_restore_options, out *C.wkim_backup) C.int {
 		return C.wkim_backup_check_with(o, out)

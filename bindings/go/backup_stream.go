@@ -10,7 +10,7 @@ import (
 )
 
 // BackupTo writes a backup of the whole cluster to w. Restore takes a file with these bytes.
-// It leaves attachments out, and logs that.
+// It leaves attachments out. If the node has some, it logs that, and is not the last good backup.
 func (n *Node) BackupTo(ctx context.Context, w io.Writer) (Backup, error) {
 	return n.backupTo(ctx, w, func(id *C.uint64_t) C.int { return C.wkim_backup_stream_open(n.c, 0, id) })
 }

@@ -2,8 +2,9 @@
  *
  * A backup is one file, node-<id>.backup in a folder, or the same bytes as a stream.  It holds all
  * that slots store (messages, channels, lists, conversations, tokens, webhooks not delivered yet),
- * compressed and with checksums, but not encrypted.  It holds no configuration.  On request, the
- * attachments of files.dir are saved beside it, in the subfolder `files`.
+ * compressed and with checksums, but not encrypted.  It holds no configuration.  The attachments
+ * of files.dir are saved beside it, in the subfolder `files`, each with its digest.  A backup that
+ * leaves any out does not count as the last good one.  A bucket is never saved, and that counts.
  *
  * Any node saves all slots, also those of which it has no replica. */
 #ifndef WKIM_BACKUP_H
@@ -23,14 +24,16 @@ typedef struct wkim_backup {
     uint32_t slot_count; /* that there are: cluster.slotCount */
 } wkim_backup;
 WKIM_API const wkim_backup *wkim_reply_backup(const wkim_reply *r);
-/* Writes this node's file into the folder `dir`, which is made if it is missing; the node goes
- * on serving.  Call rules: node.h.  The answer, wkim_backup, comes when the file is on disk.  It
+/* Writes this node's file and the attachments into `dir`, which is made if it is missing; the node
+ * goes on serving.  Call rules: node.h.  The answer, wkim_backup, comes when all is on disk.  It
  * holds all that any node acknowledged in these slots before the call.  Or the answer is, and no
  * file is left:
  *   WKIM_EEXIST     the folder has a file of this node already, which stays
  *   WKIM_ENOLEADER, WKIM_ETIMEOUT  a slot does not serve or lags for 30 s, or a node was lost
  *   WKIM_ENOSPC     the file would not leave storage.reserve free
  *   WKIM_ESTOPPED   the node stops;  WKIM_EIO
+ * If only the attachments fail, with WKIM_ENOSPC or WKIM_EIO, the file with the messages stays.
+ * After a failure, the verdict has backup_failed until a later backup succeeds.
  * At once WKIM_EBUSY: another backup of this node is under way. */
 WKIM_API int wkim_node_backup(wkim_node *n, const char *dir, wkim_queue *q, uint64_t tag);
 
@@ -48,6 +51,7 @@ typedef struct wkim_backup_files {
     uint64_t missing;      /* a check or restore: messages carry them, and the backup lacks them */
     uint32_t left_out;     /* enum wkim_left_out */
     uint32_t reserved;
+    uint64_t damaged; /* They do not match their digest, and are in none of the first three. */
 } wkim_backup_files;
 /* Every answer that has a wkim_backup has this too.  Borrowed from the reply. */
 WKIM_API const wkim_backup_files *wkim_reply_backup_files(const wkim_reply *r);
@@ -55,22 +59,20 @@ WKIM_API const wkim_backup_files *wkim_reply_backup_files(const wkim_reply *r);
 typedef struct wkim_backup_options {
     size_t size;
     const char *dir; /* NULL for a stream */
-    /* With dir and files: the folder of an earlier backup, or NULL.  The attachments that it has
-     * become hard links, and take no more space. */
+    /* With dir: the folder of an earlier backup, or NULL.  Its intact attachments become hard
+     * links, and take no more space. */
     const char *previous;
-    /* Not 0: the backup is good only with the attachments of files.dir.  If it fails, the verdict
-     * has backup_failed until a later backup succeeds. */
-    int32_t files;
+    int32_t files;     /* of a stream; not 0: its reader saves the attachments too */
     int32_t dedup;     /* of a stream */
     uint32_t lease_ms; /* of a stream */
-    uint32_t reserved;
+    int32_t no_files;  /* not 0: the attachments are left out */
 } wkim_backup_options;
-/* As wkim_node_backup.  If only the attachments fail, the answer is WKIM_ENOSPC or WKIM_EIO, and
- * the file with the messages stays. */
+/* As wkim_node_backup. */
 WKIM_API int wkim_node_backup_with(wkim_node *n, const wkim_backup_options *options, wkim_queue *q,
                                    uint64_t tag);
 
 /* Starts the same backup as a stream, which needs no disk space: read it to its end, then close it.
+ * Its bytes hold no attachments.
  * It fails when no call names it for lease_ms (0: never).  Later calls return the errors above.
  * A stream that has failed needs no close. */
 WKIM_API int wkim_backup_stream_open(wkim_node *n, uint32_t lease_ms, uint64_t *id);
@@ -150,9 +152,12 @@ typedef struct wkim_backup_copy_options {
     const char *to;       /* such a folder too; it is made if it is missing */
     const char *previous; /* another one, whose files become hard links; may be NULL */
     uint64_t reserve;     /* as for wkim_backup_check_space */
+    /* Called with the id of each file that counts as `damaged`; may be NULL. */
+    void (*damaged)(void *user, const char *file_id);
 } wkim_backup_copy_options;
-/* Copies the attachments that `to` lacks, and returns when they are on disk.  It can be repeated
- * after an interruption.  WKIM_ENOSPC; WKIM_EIO, also if the source is not mounted. */
+/* Copies the attachments of which `to` has no intact copy, and returns when they are on disk.
+ * Damaged ones are left out.  It can be repeated after an interruption.
+ * WKIM_ENOSPC; WKIM_EIO, also if the source is not mounted. */
 WKIM_API int wkim_backup_copy_files(const wkim_backup_copy_options *options,
                                     wkim_backup_files *out);
 
@@ -181,6 +186,13 @@ typedef struct wkim_restore_options {
     void (*missing)(void *user, const char *file_id);
     int32_t no_files; /* not 0: the attachments are left out */
     int32_t reserved;
+    /* Called with the id of each file that counts as `damaged`; may be NULL. */
+    void (*damaged)(void *user, const char *file_id);
+    int32_t quick; /* not 0: a check does not read the attachments, so it finds no damaged ones */
+    /* Not 0: wkim_restore brings back only the attachments that the verdict calls lost, also while
+     * the cluster serves.  It needs config or an embedded node, and no data_dir.  dir may also be a
+     * folder of backups.  Those that no backup has intact count as `missing`. */
+    int32_t lost_files;
 } wkim_restore_options;
 /* Restores into a data directory as wkim_backup_load does, or into a running cluster.  Until that
  * is whole, its calls fail with WKIM_EAGAIN; repeat an interrupted restore through any node.
@@ -188,8 +200,8 @@ typedef struct wkim_restore_options {
  *   WKIM_ECONFIG    it has another slot count
  *   WKIM_ECONFLICT  a later restore has taken over */
 WKIM_API int wkim_restore(const wkim_restore_options *options, wkim_backup *out);
-/* As wkim_backup_check, and fills options->files.  data_dir and node must be NULL.  Missing
- * attachments are no error. */
+/* As wkim_backup_check, and fills options->files.  data_dir and node must be NULL.  Missing or
+ * damaged attachments are no error. */
 WKIM_API int wkim_backup_check_with(const wkim_restore_options *options, wkim_backup *out);
 
 #ifdef __cplusplus

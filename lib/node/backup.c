@@ -96,13 +96,11 @@ static int backup_fetch(void *user, const char *name, uint64_t offset, wkim_slic
     return rc;
 }
 
-/* After the messages, so that each of them has its file.  The folder gets its name when whole. */
+/* After the messages, so that each of them has its file.  The folder gets its name when whole.
+ * If another node's backup has made it already, the missing files are added to it. */
 static int backup_save_files(struct job *j)
 {
     char unfinished[PATH_MAX], whole[PATH_MAX], previous[PATH_MAX];
-    const wkim_backup_copy_options how = { .fetch = backup_fetch, .user = j, .to = unfinished,
-                                           .previous = *j->previous ? previous : NULL,
-                                           .reserve = j->all->reserve };
     int rc = wk_backup_path(previous, j->previous, WK_BACKUP_FILES, &j->err);
 
     if (rc == WKIM_OK)
@@ -111,8 +109,14 @@ static int backup_save_files(struct job *j)
         rc = wk_backup_path(unfinished, j->dir, WK_BACKUP_FILES ".part", &j->err);
     if (rc != WKIM_OK)
         return rc;
+    const bool adds = wk_folder_has(whole) > 0;
+    const wkim_backup_copy_options how = { .fetch = backup_fetch, .user = j,
+                                           .to = adds ? whole : unfinished,
+                                           .previous = *j->previous ? previous : NULL,
+                                           .reserve = j->all->reserve };
+
     rc = wk_files_copy(&how, &j->files, &j->err);
-    if (rc == WKIM_OK && rename(unfinished, whole) != 0)
+    if (rc == WKIM_OK && !adds && rename(unfinished, whole) != 0)
         rc = wk_backup_errno(&j->err, whole);
     if (rc == WKIM_OK)
         return wk_backup_folder_sync(j->dir, &j->err);
@@ -209,6 +213,33 @@ static int backup_make_around_damage(struct job *j)
     return rc;
 }
 
+/* A folder that has no attachments yet cannot be left out. */
+static enum wkim_left_out backup_left_out(const struct job *j)
+{
+    const wkim_node *n = j->gather.node;
+    struct wk_files_source folder = { .root = wk_file_dir_path(n) };
+    struct wk_buf page = WK_BUF_INIT;
+
+    if (!folder.root)
+        return wk_files_place(n->cfg);
+    if (j->with_files)
+        return WKIM_LEFT_OUT_NOTHING;
+    const bool is_empty = wk_file_dir_state(n->file_dir).trouble != WK_FILES_HUNG &&
+                          wk_files_read(&folder, "", 0, &page, &(wkim_error){ 0 }) == WKIM_OK &&
+                          !page.n;
+
+    wk_files_source_fini(&folder);
+    wk_buf_fini(&page);
+    return is_empty ? WKIM_LEFT_OUT_NOTHING : WKIM_LEFT_OUT_FOLDER;
+}
+
+/* Whether a backup that has succeeded becomes the last good one. */
+static bool backup_counts(const struct job *j)
+{
+    return j->progress.slots == j->gather.head.slot_count &&
+           j->files.left_out != WKIM_LEFT_OUT_FOLDER;
+}
+
 /* The mark is written first, so that the verdict also shows a backup whose node was killed. */
 static int backup_make_whole(struct job *j, uint64_t began_ms)
 {
@@ -221,8 +252,9 @@ static int backup_make_whole(struct job *j, uint64_t began_ms)
     if (rc == WKIM_OK && *j->dir && j->source.root)
         rc = backup_save_files(j);
     wk_files_source_fini(&j->source);
-    if (rc == WKIM_OK && j->progress.slots == j->gather.head.slot_count &&
-        (j->with_files || j->all->failed_ms))
+    if (rc == WKIM_OK)
+        j->files.left_out = backup_left_out(j);
+    if (rc == WKIM_OK && backup_counts(j) && (j->with_files || j->all->failed_ms))
         (void)wk_mark_write(n->data_dir, FAILED_MARK, NULL, &(wkim_error){ 0 });
     return rc;
 }
@@ -239,7 +271,7 @@ static void *backup_main(void *arg)
     char quoted[300];
 
     (void)pthread_setname_np(pthread_self(), "wk-backup");
-    wk_gather_end(&j->gather, good);
+    wk_gather_end(&j->gather, good && backup_counts(j));
     wk_buf_fini(&j->chunk);
     if (rc == WKIM_OK)
         wk_log(log, WK_LOG_INFO, "node", "backup_made", "dir=%s slots=%u bytes=%llu",
@@ -256,7 +288,7 @@ static void *backup_main(void *arg)
     pthread_mutex_lock(&j->all->lock);
     j->done = true;
     j->all->failures += !good;
-    if (good || j->with_files) {
+    if (j->with_files || (good && backup_counts(j))) {
         j->all->failed_ms = good ? 0 : began_ms;
         j->all->failure = j->err;
     }
@@ -321,7 +353,6 @@ static int backup_start(struct wkim_node *n, const wkim_backup_options *o, wkim_
         j->with_files = o->files;
         j->source.root = o->files ? wk_file_dir_path(n) : NULL;
         j->files.size = sizeof(j->files);
-        j->files.left_out = j->source.root ? WKIM_LEFT_OUT_NOTHING : wk_files_place(n->cfg);
         j->previous = memcpy(j->dir + strlen(dir) + 1, previous, strlen(previous) + 1);
         j->gather.id = (id & ID_MASK) | 1;
         j->heard_ms = wk_now_ms();
@@ -347,8 +378,11 @@ int wkim_node_backup_with(wkim_node *n, const wkim_backup_options *options, wkim
         return rc;
     if (!n || !o.dir || !*o.dir)
         return wk_refuse(WKIM_EINVAL, "node is NULL, or dir is empty");
-    if (o.dedup || o.lease_ms || (o.previous && !o.files))
-        return wk_refuse(WKIM_EINVAL, "dedup and lease_ms need a stream, and previous needs files");
+    if (o.dedup || o.lease_ms)
+        return wk_refuse(WKIM_EINVAL, "dedup and lease_ms need a stream");
+    if (o.no_files && (o.files || o.previous))
+        return wk_refuse(WKIM_EINVAL, "a backup without attachments takes no files or previous");
+    o.files = !o.no_files;
     rc = backup_lock(n);
     return rc == WKIM_OK ? backup_unlock(n, backup_start(n, &o, q, tag)) : rc;
 }
@@ -369,8 +403,8 @@ int wkim_backup_stream_open_with(wkim_node *n, const wkim_backup_options *option
         return rc;
     if (!id)
         return wk_refuse(WKIM_EINVAL, "id is NULL");
-    if (o.dir || o.previous)
-        return wk_refuse(WKIM_EINVAL, "a stream takes neither dir nor previous");
+    if (o.dir || o.previous || (o.files && o.no_files))
+        return wk_refuse(WKIM_EINVAL, "a stream takes no dir, previous, or files with no_files");
     rc = backup_lock(n);
     if (rc != WKIM_OK)
         return rc;

@@ -93,12 +93,12 @@ class Whole(WithBackups):
         self.run_tool("wkim-backup backups 1")
         self.assertNotIn(last_copy, self.backups())
 
-    def test_the_node_saves_files_on_request_and_restores_them_online(self) -> None:
+    def test_the_node_saves_files_and_restores_them_online(self) -> None:
         self.start()
         file, backups = self.send(b"one"), self.server.root / "data/backups"
-        self.assertIn(f"attachments in {self.folder} are not included", self.run_tool("wkim-server backup plain"))
+        self.assertIn(f"attachments in {self.folder} are not included", self.run_tool("wkim-server backup plain --no-files"))
         self.assertIn(f"lacks 1 attachments that messages carry:\n  {file}", self.shell(f"wkim-server check-backup {backups}/plain"))
-        self.assertIn("1 attachments", self.run_tool("wkim-server backup one --files"))
+        self.assertIn("1 attachments", self.run_tool("wkim-server backup one"))
         self.run_tool("wkim-server backup two --files --previous one")
         self.assertTrue((backups / "one/files" / file).samefile(backups / "two/files" / file))
         self.assertNotIn("lacks", self.shell(f"wkim-server check-backup {backups}/two"))
@@ -111,6 +111,25 @@ class Whole(WithBackups):
             self.assert_serves(file, b"one")
         (backups / "one/files" / file).unlink()
         self.assertIn(file, self.shell(f"wkim-server check-backup {backups}/one"))
+
+    def test_only_a_backup_with_all_files_is_the_last_good_one(self) -> None:
+        self.start()
+
+        def counts(command: str) -> bool:
+            before = self.metric(LAST_SUCCESS)
+            self.run_tool(command)
+            return self.metric(LAST_SUCCESS) > before
+
+        self.assertTrue(counts("wkim-server backup - >stream"), "an empty folder cannot be left out")
+        file = self.send(b"one")
+        for command in "wkim-server backup bare --no-files", "wkim-server backup - >stream", "wkim-backup backups 1 --no-files":
+            self.assertFalse(counts(command), command)
+        self.assertEqual((self.metric("wkim_backup_failures_total"), self.shows_failure()), (0, False))
+        for command in "wkim-server backup whole", "wkim-server backup - --files-to fetched >stream":
+            self.assertTrue(counts(command), command)
+        self.assertEqual(self.server.post("/cluster/backup", {"name": "route"})[1]["files"], 1)
+        self.assertEqual(self.server.call("POST", "/manager/v1/backups", {"name": "button"}, port="manager")[0], 202)
+        srv.wait_for((self.server.root / "data/backups/button/files" / file).exists)
 
     def test_an_online_restore_waits_for_a_missing_share(self) -> None:
         self.start()
@@ -239,7 +258,7 @@ class Failures(WithBackups):
             self.assert_failed()
         [messages] = self.backups("incomplete")
         self.assertIn("has all", self.shell(f"wkim-server check-backup {messages}"))
-        self.assertIn("only the messages", self.run_tool("wkim-server backup on-node --files", 1))
+        self.assertIn("only the messages", self.run_tool("wkim-server backup on-node", 1))
         self.assertEqual([each.suffix for each in (self.server.root / "data/backups/on-node").iterdir()], [".backup"])
         self.server.stop()
         (self.dir / "away").rename(self.folder)

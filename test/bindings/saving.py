@@ -54,8 +54,8 @@ def in_bindings(*rows: tuple[str, str, bool]) -> dict[str, Way]:
 NAMED = "wkim-server backup $(basename $place) -c $config"
 NIGHTLY = "wkim-backup $place.all 1 -c $config"
 SAVES = {
-    "server backup": Way("backup", True, f"{NAMED} --files", needs_server=True),
-    "server backup-plain": Way("backup", False, NAMED, needs_server=True),
+    "server backup": Way("backup", True, NAMED, needs_server=True),
+    "server backup-no-files": Way("backup", False, f"{NAMED} --no-files", needs_server=True),
     "server stream": Way("backup", False, "wkim-server backup - -c $config >$place", needs_server=True),
     "server stream-files": Way("backup", True, "mkdir $place; wkim-server backup - --files-to $place/files -c $config >$place/cluster.backup",
                                needs_server=True),
@@ -64,7 +64,7 @@ SAVES = {
     "script": Way("backup", True, f"{NIGHTLY}; mv $place.all/auto-* $place", needs_server=True),
     "script twice": Way("backup", True, f"{NIGHTLY}; {NIGHTLY}; mv $place.all/auto-* $place", needs_server=True),
     "script no-files": Way("backup", False, f"{NIGHTLY} --no-files; mv $place.all/auto-* $place", needs_server=True),
-    **in_bindings(("backup", "backup", True), ("backup-plain", "backup", False), ("stream", "backup", False),
+    **in_bindings(("backup", "backup", True), ("backup-no-files", "backup", False), ("stream", "backup", False),
                   ("export", "bundle", True), ("export-no-files", "bundle", False)),
 }
 RETURNS = {

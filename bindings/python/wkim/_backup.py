@@ -27,13 +27,16 @@ def warn_of_left_out(done: Backup, advice: str) -> Backup:
         LOGGER.warning("the attachments are left out: %s", advice)
     elif done.files and done.files.left_out == LeftOut.BUCKET:
         LOGGER.warning("the attachments are left out, because they are in a bucket")
+    if done.files and done.files.damaged:
+        LOGGER.warning("%d attachments are damaged, and were left out", done.files.damaged)
     return done
 
 
 def _read(function: Any, folder: Path, on_missing: Optional[OnMissingFile], **members: Any) -> Backup:
+    damaged = MISSING(lambda _, file_id: LOGGER.warning("the backup's attachment %s is damaged", file_id.decode()))
     out, files = struct(BackupC), struct(BackupFilesC)
     missing = MISSING(lambda _, file_id: _tell(on_missing, file_id.decode())) if on_missing else None
-    options = struct(RestoreOptionsC, dir=terminated(folder), files=ctypes.addressof(files),
+    options = struct(RestoreOptionsC, dir=terminated(folder), files=ctypes.addressof(files), damaged=ctypes.cast(damaged, ctypes.c_void_p),
                      missing=ctypes.cast(missing, ctypes.c_void_p) if missing else None, **members)
     call(function, ctypes.byref(options), ctypes.byref(out))
     return dataclasses.replace(read_backup(ctypes.addressof(out)), files=read_backup_files(ctypes.addressof(files)))
@@ -42,7 +45,8 @@ def _read(function: Any, folder: Path, on_missing: Optional[OnMissingFile], **me
 def check_backup(folder: Path, *, on_missing: Optional[OnMissingFile] = None) -> Backup:
     """Reads a backup, and raises unless it can be restored.
 
-    Attachments that messages carry and the backup lacks are no error: `files.missing` counts them, and on_missing gets each id."""
+    Attachments that messages carry and the backup lacks are no error: `files.missing` counts them, and on_missing gets each id.
+    Nor are damaged ones: `files.damaged` counts them, and each is logged."""
     return _read(LIB.wkim_backup_check_with, folder, on_missing)
 
 

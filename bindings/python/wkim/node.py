@@ -337,15 +337,15 @@ class Node(MessageCalls, ConversationCalls, UserCalls, FileCalls, ErasureCalls, 
         self.__require_ready("configure it")
         self._running().call(LIB.wkim_node_configure, terminated(key), value_text(value))
 
-    async def backup(self, folder: Path, *, files: bool = False, previous: Optional[Path] = None) -> Backup:
+    async def backup(self, folder: Path, *, files: bool = True, previous: Optional[Path] = None) -> Backup:
         """Saves the data into a folder while the node goes on serving; wkim.restore brings them back.
 
-        With `files`, it saves the attachments of files.dir too.  Those that the backup in `previous` has become hard links.
-        The result's `files.left_out` says whether attachments were left out."""
-        options = struct(_abi.BackupOptionsC, dir=terminated(folder), files=bool(files),
+        It saves the attachments of files.dir too, and those that the backup in `previous` has become hard links.
+        With files=False it leaves them out, and does not count as the last good backup."""
+        options = struct(_abi.BackupOptionsC, dir=terminated(folder), no_files=not files,
                          previous=None if previous is None else terminated(previous))
         done = await self._call(backup_of, LIB.wkim_node_backup_with, ctypes.byref(options))
-        return warn_of_left_out(done, "pass files=True to save them")
+        return warn_of_left_out(done, "this is not the last good backup")
 
     async def backup_stream(self, *, dedup: bool = False) -> AsyncIterator[bytes]:
         """Yields a backup of the whole cluster in chunks.  It counts as good when the loop runs to its end.
@@ -360,7 +360,7 @@ class Node(MessageCalls, ConversationCalls, UserCalls, FileCalls, ErasureCalls, 
                 yield chunk
                 offset += len(chunk)
             done = await self._call(backup_of, LIB.wkim_backup_stream_close, stream.value, 1)
-            warn_of_left_out(done, "backup(folder, files=True) saves them")
+            warn_of_left_out(done, "this is not the last good backup; backup(folder) saves them")
         except BaseException:
             with contextlib.suppress(Error):
                 await self._call(lambda _: None, LIB.wkim_backup_stream_close, stream.value, 0)

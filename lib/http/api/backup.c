@@ -59,6 +59,7 @@ static void backup_made(struct wk_http_call *c, const wkim_reply *reply)
     } else if (files) {
         wk_jsonbuf_member_u64(&b, "files", saved->files);
         wk_jsonbuf_member_u64(&b, "files_bytes", saved->bytes);
+        wk_jsonbuf_member_u64(&b, "files_damaged", saved->damaged);
     }
     wk_jsonbuf_char(&b, '}');
     wk_answer_json(c->req, &b);
@@ -90,12 +91,12 @@ static int backup_read_folder(struct wk_req *r)
 void wk_api_backup(struct wk_req *r)
 {
     const wkim_slice files = wk_req_query(r, "files"), previous = wk_req_query(r, "previous");
-    wkim_backup_options o = {.size = sizeof(o), .files = wk_slice_eq(files, WK_LIT("1"))};
+    wkim_backup_options o = {.size = sizeof(o), .no_files = wk_slice_eq(files, WK_LIT("0"))};
     char path[PATH_MAX];
 
     if (!backup_read_folder(r))
         return;
-    if ((files.n && !o.files && !wk_slice_eq(files, WK_LIT("0"))) ||
+    if ((files.n && !o.no_files && !wk_slice_eq(files, WK_LIT("1"))) ||
         (previous.n && !backup_name_is_good(previous))) {
         wk_answer_error(r, "files must be 0 or 1, and previous the name of a backup");
         return;

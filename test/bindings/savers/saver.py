@@ -23,7 +23,7 @@ def act(action: str, config: str, place: str, data_dir: str, files_dir: str) -> 
         if action == "stream":
             pathlib.Path(place).write_bytes(b"".join(service.backup_stream()))
             return None
-        return (service.backup(place, files=True) if action == "backup" else service.backup(place)).files
+        return (service.backup(place) if action == "backup" else service.backup(place, files=False)).files
 
 
 if __name__ == "__main__":

@@ -27,9 +27,9 @@ static void with_service(const wkim::ServiceOptions &options, const std::string 
 {
     wkim::Service service = wkim::Service::start(options).value();
     if (action == "backup")
-        report(service.backup_with({ .dir = place, .files = true }).get().files);
-    else if (action == "backup-plain")
         service.backup(place).get();
+    else if (action == "backup-no-files")
+        report(service.backup_with({ .dir = place, .files = false }).get().files);
     else if (action == "stream")
         save_stream(service, place);
     else

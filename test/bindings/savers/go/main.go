@@ -29,9 +29,9 @@ func withService(options wkim.ServiceOptions, action, place string) error {
 	service := must(wkim.StartService(ctx, options))
 	switch action {
 	case "backup":
-		report(must(service.BackupWith(ctx, wkim.BackupOptions{Dir: place, Files: true})).Files)
-	case "backup-plain":
 		must(service.Backup(ctx, place))
+	case "backup-no-files":
+		report(must(service.BackupWith(ctx, wkim.BackupOptions{Dir: place, NoFiles: true})).Files)
 	case "stream":
 		var stream bytes.Buffer
 		must(service.BackupTo(ctx, &stream))

@@ -1,7 +1,7 @@
 // The chat demo as two people use it. The tests run in this order and build on each other.
 import assert from 'node:assert/strict';
 import path from 'node:path';
-import { TEXTS, REASONS } from '../../server/web/chatdemo/texts.js';
+import { TEXTS } from '../../server/web/chatdemo/texts.js';
 import { sleep } from './server.mjs';
 
 const problems = []; // console errors, page errors, requests to other hosts
@@ -109,7 +109,6 @@ export const chatdemo = {
 
   async every_text_exists_in_both_languages() {
     assert.deepEqual(Object.keys(TEXTS.en).sort(), Object.keys(TEXTS.zh).sort());
-    assert.equal(REASONS.en.length, REASONS.zh.length);
     for (const key of Object.keys(TEXTS.en))
       assert.deepEqual((TEXTS.en[key].match(/\{\w+\}/g) ?? []).sort(),
         (TEXTS.zh[key].match(/\{\w+\}/g) ?? []).sort(), key);

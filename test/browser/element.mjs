@@ -96,7 +96,8 @@ async function outOfSight(origin, uid, control) {
 }
 
 /** What the element tells its frame to sign a user in. */
-const stateFor = (uid) => ({ type: 'state', state: { session: host.sign(uid), user: 'seller', group: '', room: '', offline: false, language: 'en',
+const stateFor = (uid) => ({ type: 'state', state: { session: host.sign(uid), user: 'seller', group: '', room: '', offline: false, lang: 'en',
+  texts: {}, hide: [], selected: '', stylesheet: '', font: '', fontSize: '16px', direction: 'ltr', properties: {},
   theme: '', color: 'rgb(0, 0, 0)', accent: '', visibility: 'visible', page: host.other } });
 
 /** A page that has no policy of its own. */

@@ -233,6 +233,6 @@ export const updates = {
 
   search_that_is_off_is_explained: (world) => withTabs(world, {}, async ({ ann }) => {
     await search(ann, 'anything');
-    await eventually(() => ann.textContent('#search-status'), TEXTS.en.searchOff);
+    await eventually(() => ann.textContent('#search-status'), TEXTS.en.notOffered);
   }),
 };

@@ -46,7 +46,7 @@ export function answerView(store: Store, c: Chat, m: Message): View {
     node,
     draw() {
       const { done } = streamOf(m);
-      const text = textOf(m) ?? t('unsupported', { type: m.type });
+      const text = textOf(m) ?? t('unsupported');
       const began = performance.now();
       node.classList.toggle('grows', !done);
       clearTimeout(timer);

@@ -16,10 +16,15 @@ const REFUSALS = { window_over: 'tooLate', version_conflict: 'changedElsewhere',
   channel_not_accessible: 'noAccess', forbidden: 'forbidden', name_locked: 'nameLocked', group_full: 'groupFull',
   moderation_refused: 'moderated', member_not_found: 'memberGone', message_not_found: 'quoteGone', too_large: 'limitReached',
   limit_reached: 'limitReached', budget_exceeded: 'tooMuch', rate_limited: 'tooMuch', unavailable: 'unavailable',
-  approval_required: 'approvalNeeded', cache_failed: 'notKept' };
+  approval_required: 'approvalNeeded', cache_failed: 'notKept', network: 'noNetwork', no_answer: 'noNetwork', not_author: 'forbidden',
+  owner_required: 'forbidden', user_banned: 'accountBanned', unauthorized: 'sessionExpired', invalid_request: 'notAccepted',
+  content_not_allowed: 'notAccepted', not_configured: 'notOffered', not_found: 'notOffered', not_sent: 'someNotSent' };
 
+// The views refuse with a text, or with a plain Error that has one. What the server and the browser say is meant for developers.
 export function errorText(error) {
-  return REFUSALS[error?.code] ? t(REFUSALS[error.code]) : error?.message ?? String(error);
+  if (typeof error === 'string') return error;
+  if (error?.name === 'Error' && !error.code && !error.temporary) return error.message;
+  return t(REFUSALS[error?.code] ?? (error?.temporary ? 'unavailable' : 'wentWrong'));
 }
 
 export function defaultBase() {
@@ -55,10 +60,12 @@ async function call(base, path, body, refused, headers = {}) {
   return data;
 }
 
+// Its errors are for the operator.
 export function checkAddress(route) {
   const address = route?.wss_addr || route?.ws_addr;
-  if (!address) throw new Error(t('noAddress'));
-  if (location.protocol === 'https:' && address.startsWith('ws://')) throw new Error(t('mixed', { url: address }));
+  if (!address) throw new Error('The server names no WebSocket address.');
+  if (location.protocol === 'https:' && address.startsWith('ws://'))
+    throw new Error(`This page came over https, but the server only offers ws:// (${address}).`);
 }
 
 class PublicApi {

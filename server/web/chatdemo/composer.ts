@@ -2,10 +2,10 @@
 import { PERSON, ROOM } from './api.js';
 import { attacher } from './attaching.js';
 import { idIn, toolButton } from './controls.js';
-import { isMuted, rank } from './directory.js';
+import { muteText, rank } from './directory.js';
 import { h, icon, setText } from './dom.js';
 import { emojiDialog } from './emoji.js';
-import { momentText, reasonText, t } from './i18n.js';
+import { reasonText, t } from './i18n.js';
 import { endText } from './link.js';
 import { isClosed, waitOf } from './live.js';
 import { completion, mentionIn } from './mentions.js';
@@ -34,14 +34,14 @@ export function whyLocked(store: Store, c: Chat): string {
   if (store.visitor) return t('anonymous');
   if (c.outside) return store.api.joinGroup ? '' : t('notMember'); // Where anybody can join, a message can wait for that.
   if (!group) return '';
-  if (isMuted(group)) return group.mute_until < 0 ? t('youMuted') : t('youMutedUntil', { time: momentText(group.mute_until) });
+  if (muteText(c)) return muteText(c);
   return group.who_sends === 'admins' && rank(group.role) < rank('admin') ? t(c.type === ROOM ? 'adminsOnlyRoom' : 'adminsOnly') : '';
 }
 
 function lockView(store: Store, c: Chat, onSignIn: () => void): View {
   const text = h('span', { id: idIn(c, 'locked') });
   const unblock = h('button', { class: 'link', type: 'button', onclick: () => store.attempt(store.directory.block(c.id, false)) }, t('unblock'));
-  const rejoin = h('button', { class: 'link', type: 'button', id: idIn(c, 'rejoin'), onclick: () => store.live.enter(c) }, t('rejoin'));
+  const rejoin = h('button', { class: 'link', type: 'button', id: idIn(c, 'rejoin'), onclick: () => store.live.enter(c) }, t('retry'));
   const signIn = h('button', { class: 'link', type: 'button', id: idIn(c, 'sign-in'), onclick: onSignIn }, t('signInToWrite'));
   const node = h('div', { class: 'locked', role: 'status' }, icon('lock'), text, unblock, rejoin, signIn);
   return {
@@ -66,7 +66,7 @@ interface Composer extends View {
 export function composer(store: Store, c: Chat, onSignIn: () => void): Composer {
   const { draft } = c;
   const prompt = c.rootSeq ? 'replyInThread' : 'message';
-  const field: HTMLTextAreaElement = h('textarea', { id: idIn(c, 'compose'), rows: 1, value: draft.text,
+  const field: HTMLTextAreaElement = h('textarea', { id: idIn(c, 'compose'), dir: 'auto', rows: 1, value: draft.text,
     'aria-label': t(prompt), 'aria-controls': idIn(c, 'completion') });
   const button = h('button', { class: 'round', type: 'submit', id: idIn(c, 'send'), 'aria-label': t('send'), title: t('send') }, icon('send'));
   const [lock, names, quote] = [lockView(store, c, onSignIn), completion(store, c, field), quoteView(store, c, () => draft.reply)];
@@ -126,10 +126,11 @@ export function composer(store: Store, c: Chat, onSignIn: () => void): Composer 
     fit();
     reply();
   }
-  function key({ key: name, shiftKey }: KeyboardEvent): boolean {
+  function key({ key: name, shiftKey, ctrlKey, metaKey }: KeyboardEvent): boolean {
+    const startsLine = shiftKey || (matchMedia('(pointer: coarse)').matches && !ctrlKey && !metaKey); // A keyboard on a screen has no Shift+Enter.
     if (names.key(name)) return true;
     if (name === 'Escape' && draft.reply) reply();
-    else if (name === 'Enter' && !shiftKey) submit();
+    else if (name === 'Enter' && !startsLine) submit();
     else return false;
     return true;
   }

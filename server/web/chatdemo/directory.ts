@@ -1,6 +1,7 @@
 // Names, pictures, the state of groups and the block list. Each change emits 'people'.
 import { GROUP, PERSON, ROOM } from './api.js';
 import { batched } from './dom.js';
+import { momentText, t } from './i18n.js';
 import type { Chat, Member, Profile, Role, Store } from './model.js';
 
 const ASK_MS = 30_000;
@@ -22,6 +23,13 @@ export function rank(role: Role = 'member'): number {
 
 export function isMuted({ mute_until: until = 0 }: { mute_until?: number }): boolean {
   return until < 0 || until * 1000 > Date.now();
+}
+
+/** Empty unless an admin has muted the user in this chat. */
+export function muteText(c: Chat): string {
+  const standing = c.room ?? c.group;
+  if (!standing || !isMuted(standing)) return '';
+  return standing.mute_until < 0 ? t('youMuted') : t('youMutedUntil', { time: momentText(standing.mute_until) });
 }
 
 export class Directory {

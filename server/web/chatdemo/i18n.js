@@ -1,32 +1,60 @@
 // Language, words and times as the reader expects them.
-import { REASONS, TEXTS } from './texts.js';
+import { TEXTS } from './texts.en.js';
+import { NOTES } from './texts.notes.js';
 
-let language = (navigator.language ?? '').toLowerCase().startsWith('zh') ? 'zh' : 'en';
+const MODERATORS_REASONS_FROM = 128;
+const RIGHT_TO_LEFT = /[\u0590-\u08ff]/;
+
+let language = 'en';
+let texts = { ...TEXTS, ...NOTES.en };
+let locale = 'en';
 
 export function currentLanguage() {
   return language;
 }
 
-export function setLanguage(next) {
-  if (next === 'en' || next === 'zh') language = next;
+function isLocale(tag) {
+  try {
+    return Intl.DateTimeFormat.supportedLocalesOf(tag).length > 0;
+  } catch {
+    return false; // A page's `lang` can be any text.
+  }
 }
 
+// English stands in for the keys that `words` lacks. Dates and numbers follow `tag`, which may name any language.
+export function setLanguage(next, words, tag = next) {
+  language = next;
+  texts = { ...TEXTS, ...NOTES[next], ...words };
+  locale = [tag.replaceAll('_', '-'), next].find(isLocale);
+}
+
+export function numberText(n, options) {
+  return n.toLocaleString(locale, options);
+}
+
+// Where two directions of writing meet, a value is isolated, so that it cannot reorder the sentence around it.
+function inserted(value, sentence) {
+  if (typeof value === 'number') return numberText(value);
+  return RIGHT_TO_LEFT.test(sentence + value) ? `\u2068${value}\u2069` : value;
+}
+
+// A placeholder without a value is left out, because an app's own text may have any.
 export function t(key, values) {
-  const text = TEXTS[language][key] ?? TEXTS.en[key] ?? key;
-  return values ? text.replace(/\{(\w+)\}/g, (_, name) => String(values[name] ?? '')) : text;
+  const text = texts[key] ?? '';
+  return text.replace(/\{(\w+)\}/g, (_, name) => inserted(values?.[name] ?? '', text));
 }
 
 export function reasonText(code) {
-  return REASONS[language][code] ?? t('reason', { code });
+  return t(`reason${code}`) || t(code >= MODERATORS_REASONS_FROM ? 'reasonModerated' : 'reasonOther');
 }
 
 export function clockText(seconds) {
-  return new Date(seconds * 1000).toLocaleTimeString(language, { hour: 'numeric', minute: '2-digit' });
+  return new Date(seconds * 1000).toLocaleTimeString(locale, { hour: 'numeric', minute: '2-digit' });
 }
 
 export function momentText(seconds) {
   return daysAgo(seconds) === 0 ? clockText(seconds)
-    : new Date(seconds * 1000).toLocaleString(language, { dateStyle: 'medium', timeStyle: 'short' });
+    : new Date(seconds * 1000).toLocaleString(locale, { dateStyle: 'medium', timeStyle: 'short' });
 }
 
 function daysAgo(seconds) {
@@ -43,7 +71,7 @@ export function dayText(seconds) {
   const ago = daysAgo(seconds);
   if (ago <= 0) return t('today');
   if (ago === 1) return t('yesterday');
-  return new Date(seconds * 1000).toLocaleDateString(language, {
+  return new Date(seconds * 1000).toLocaleDateString(locale, {
     weekday: ago < 7 ? 'long' : undefined, year: yearFormat(seconds),
     month: 'long', day: 'numeric' });
 }
@@ -55,6 +83,6 @@ export function agoText(seconds) {
   const ago = daysAgo(seconds);
   if (ago <= 0) return clockText(seconds);
   if (ago === 1) return t('yesterday');
-  return new Date(seconds * 1000).toLocaleDateString(language,
+  return new Date(seconds * 1000).toLocaleDateString(locale,
     ago < 7 ? { weekday: 'short' } : { year: yearFormat(seconds), month: 'short', day: 'numeric' });
 }

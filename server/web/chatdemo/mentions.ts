@@ -6,12 +6,16 @@ import { nameOf } from './face.js';
 import { t } from './i18n.js';
 import type { Chat, Mention, Store, View } from './model.js';
 import { matching, personRow, rowsIn } from './person.js';
-import { TEXTS } from './texts.js';
+import { NOTES } from './texts.notes.js';
 
 const EVERYONE = '@'; // No uid contains it.
-const EVERYONE_LABELS = Object.values(TEXTS).map(({ everyone }): [string, string] => [everyone, EVERYONE]);
 const OFFERED_MAX = 6;
 const MARKED_MAX = 200;
+
+/** The words that mention everybody: the user's own, and those of these languages. */
+function everyoneLabels(languages: { everyone: string }[]): [string, string][] {
+  return [t('everyone'), ...languages.map(({ everyone }) => everyone)].map((label) => [label, EVERYONE]);
+}
 
 /** Where the text has "@" and a label. The longest label wins, and mail addresses do not count. */
 function find(text: string, labels: Map<string, string>): { at: number; end: number; uid: string }[] {
@@ -31,12 +35,12 @@ function find(text: string, labels: Map<string, string>): { at: number; end: num
 export function labelsOf(store: Store, mention?: Mention): Map<string, string> {
   const uids = mention?.uids ?? [];
   return new Map([...uids.map((uid): [string, string] => [nameOf(store, uid), uid]),
-    ...uids.map((uid): [string, string] => [uid, uid]), ...mention?.all ? EVERYONE_LABELS : []]);
+    ...uids.map((uid): [string, string] => [uid, uid]), ...mention?.all ? everyoneLabels(Object.values(NOTES)) : []]);
 }
 
 export function mentionIn(c: Chat, text: string, named: Map<string, string>): Mention | undefined {
   const typed = (c.members ?? []).map(({ uid }): [string, string] => [uid, uid]);
-  const uids = new Set(find(text, new Map([...typed, ...EVERYONE_LABELS, ...named])).map(({ uid }) => uid));
+  const uids = new Set(find(text, new Map([...everyoneLabels(Object.values(NOTES)), ...typed, ...everyoneLabels([NOTES.en]), ...named])).map(({ uid }) => uid));
   return c.type === GROUP && uids.size ? { all: uids.delete(EVERYONE), uids: [...uids] } : undefined;
 }
 
@@ -61,7 +65,7 @@ function everyoneRow(props: object): View {
 function labelFor(store: Store, c: Chat, uid: string): string {
   if (uid === EVERYONE) return t('everyone');
   const name = nameOf(store, uid);
-  const taken = EVERYONE_LABELS.some(([label]) => label === name)
+  const taken = everyoneLabels(Object.values(NOTES)).some(([label]) => label === name)
     || c.members?.some((other) => other.uid !== uid && [other.uid, nameOf(store, other.uid)].includes(name));
   return taken ? uid : name;
 }

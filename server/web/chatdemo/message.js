@@ -19,7 +19,7 @@ const UNWANTED = [4, 13]; // the reasons for a block and for a privacy setting
 
 function bodyOf(store, m) {
   const text = textOf(m);
-  if (text === null) return [m.kind === 'unreadable' ? t('unreadable') : t('unsupported', { type: m.type })];
+  if (text === null) return [t('unsupported')];
   if (m.kind === 'system') return [text];
   const mark = (words) => marked(store, words, m.mention);
   const fragment = !m.imported && formatted(text, mark);
@@ -76,7 +76,7 @@ function failure(store, c, m) {
   let why = reasonText(m.reason);
   if (c.type === PERSON && UNWANTED.includes(m.reason)) why = t('unwanted');
   else if (!m.reason && (m.picture || m.attachment)) why = t('notUploaded');
-  return [t('notSent', { why }), ' · ', button('resend', 'retry'), ' · ', button('discard', 'discard')];
+  return [t('notSent', { why }), ' · ', button('resend', 'sendAgain'), ' · ', button('discard', 'discard')];
 }
 
 export function messageRow(store, c, m, onOpen) {

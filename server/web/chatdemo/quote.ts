@@ -14,7 +14,7 @@ export function summary(m: Message): string {
   if (m.attachment) return `${t('file')} ${m.attachment.name}`;
   const text: string | null = textOf(m);
   if (text !== null) return unformatted(text.slice(0, SUMMARY_MAX), m.imported).replace(/\s+/g, ' ');
-  return m.kind === 'unreadable' || m.kind === 'picture' ? t(m.kind) : t('unsupported', { type: m.type });
+  return t(m.kind === 'picture' ? 'picture' : 'unsupported');
 }
 
 export function originalOf(store: Store, c: Chat, seq: number): Message | null | undefined {

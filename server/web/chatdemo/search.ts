@@ -1,4 +1,5 @@
 // Full-text search in the user's conversations.
+import { errorText } from './api.js';
 import { h, modal } from './dom.js';
 import { nameOf } from './face.js';
 import { agoText, t } from './i18n.js';
@@ -41,8 +42,7 @@ export function searchDialog({ store, query, onOpen }: { store: Store; query: st
       status.textContent = t(partial ? 'foundSoFar' : 'found', { n: total });
       more.hidden = messages.length === 0 || list.children.length >= total;
     } catch (error) {
-      const failure = error as Error & { status?: number };
-      status.textContent = failure.status === 404 ? t('searchOff') : failure.message;
+      status.textContent = errorText(error);
     }
   }
   load();

@@ -6,6 +6,7 @@ import { errorText, GROUP, PERSON, robotUid, ROOM } from './api.js';
 import { Directory } from './directory.js';
 import { Drafts } from './drafts.js';
 import { formatting } from './formatting.js';
+import { t } from './i18n.js';
 import { Live } from './live.js';
 import { People } from './people.js';
 import { Updates } from './updates.js';
@@ -56,7 +57,7 @@ export class Store extends EventTarget {
         if (c) c.typing = uids;
         this.emit('list');
       },
-      onProblem: (e) => e.temporary || e.code === 'not_configured' || this.problem(e),
+      onProblem: (e) => e.temporary || e.code === 'not_configured' || this.problem(e.code ? e : t('wentWrong')),
     });
   }
 

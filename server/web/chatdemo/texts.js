@@ -1,6 +1,6 @@
-// The page's words, by language (the browser test compares their keys).
+// The demo's words, by language.
 import * as en from './texts.en.js';
+import { NOTES } from './texts.notes.js';
 import * as zh from './texts.zh.js';
 
-export const TEXTS = { en: en.TEXTS, zh: zh.TEXTS };
-export const REASONS = { en: en.REASONS, zh: zh.REASONS };
+export const TEXTS = { en: { ...NOTES.en, ...en.TEXTS, ...en.DEMO }, zh: { ...NOTES.zh, ...zh.TEXTS, ...zh.DEMO } };

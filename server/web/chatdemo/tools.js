@@ -1,17 +1,19 @@
 // Language and theme: both are kept for the next visit.
 import { h, icon } from './dom.js';
 import { currentLanguage, setLanguage, t } from './i18n.js';
+import { TEXTS } from './texts.js';
 
 const KEY = 'wkim.theme';
 const LANGUAGE_KEY = 'wkim.language';
 
 export function applyLanguage() {
-  setLanguage(localStorage.getItem(LANGUAGE_KEY));
+  const language = /^zh/i.test(localStorage.getItem(LANGUAGE_KEY) ?? navigator.language) ? 'zh' : 'en';
+  setLanguage(language, TEXTS[language]);
 }
 
 function switchLanguage() {
-  setLanguage(currentLanguage() === 'en' ? 'zh' : 'en');
-  localStorage.setItem(LANGUAGE_KEY, currentLanguage());
+  localStorage.setItem(LANGUAGE_KEY, currentLanguage() === 'en' ? 'zh' : 'en');
+  applyLanguage();
 }
 
 export function applyTheme() {

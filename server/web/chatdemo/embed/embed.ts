@@ -2,14 +2,14 @@
 //
 // A frame serves one user. For another user the element makes a new frame, so nothing can remain in memory or on the screen.
 // A frame is never navigated, which would add to the app's history.
-import { ELEMENT as en } from '../texts.en.js';
-import { ELEMENT as zh } from '../texts.zh.js';
+import { NOTES } from '../texts.notes.js';
+import { explain, type Text } from './faults.js';
 import { isListed, type Item, type Session, type State, type ToElement, type ToFrame } from './messages.js';
 import { removeItemsOfOthers, scopeOf, tabStorage } from './names.js';
 import { PROPERTIES } from './properties.js';
+import { say } from './words.js';
 
 type Source = string | (() => unknown);
-type Text = keyof typeof en;
 
 const FOLDER = new URL('.', import.meta.url);
 const READY_MS = 1500; // A frame's greeting may come a little after its event `load`.
@@ -220,13 +220,8 @@ class WkimChat extends HTMLElement {
     return this.#token ?? (this.getAttribute('token-url') || undefined);
   }
 
-  get #language(): 'en' | 'zh' {
-    const wanted = [this.closest('[lang]')?.getAttribute('lang'), document.documentElement.lang, ...navigator.languages];
-    return /^zh/i.test(wanted.find((one) => /^(en|zh)\b/i.test(one ?? '')) ?? '') ? 'zh' : 'en';
-  }
-
   #say(text: Text, why = ''): string {
-    return { en, zh }[this.#language][text].replace('{why}', () => why);
+    return text in NOTES.en ? say(text, this.closest('[lang]')?.getAttribute('lang') ?? '', {}) : explain(text, why);
   }
 
   // An answer that is under way may still be the previous user's.
@@ -368,7 +363,7 @@ class WkimChat extends HTMLElement {
     const [hide, selected, stylesheet] = ['hide', 'selected', 'stylesheet'].map((name) => this.getAttribute(name) ?? '');
     const properties = PROPERTIES.map((name) => [name, style.getPropertyValue(`--wkim-${name}`).trim()]).filter(([, value]) => value);
     const state: State = { session: this.#session, users: asking.size ? undefined : WkimChat.#users(), user, group, room, theme,
-      offline: ![null, 'false'].includes(this.getAttribute('offline')), language: this.#language, color, accent: accentColor, visibility,
+      offline: ![null, 'false'].includes(this.getAttribute('offline')), color, accent: accentColor, visibility,
       page: location.href, lang: this.closest('[lang]')?.getAttribute('lang') || document.documentElement.lang || navigator.language,
       texts: Object.fromEntries(Object.entries(this.#texts ?? {}).filter(([, value]) => typeof value === 'string')) as State['texts'],
       hide: hide.split(/[\s,]+/).filter(Boolean), selected, stylesheet: stylesheet && Object.assign(document.createElement('a'), { href: stylesheet }).href,

@@ -15,7 +15,6 @@ export interface State {
   group: string;
   room: string;
   offline: boolean;
-  language: 'en' | 'zh';
   /** The whole tag of the nearest `lang`, such as de-CH, or else that of the browser. */
   lang: string;
   /** The property `texts`, without values that are no strings. */

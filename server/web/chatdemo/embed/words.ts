@@ -1,10 +1,13 @@
-// What the element itself says, outside its frame. This file runs in the app's page.
-import { ELEMENT as en } from '../texts.en.js';
-import { ELEMENT as zh } from '../texts.zh.js';
+// What the element itself shows, outside its frame. This file runs in the app's page.
+import { languageFor, NOTES } from '../texts.notes.js';
+import type { Text } from './faults.js';
 
-export type Text = keyof typeof en;
+export type { Text };
 
-/** `lang` is a whole language tag, and `texts` the element's property of that name. */
-export async function say(text: Text, why: string, lang: string, texts: Record<string, string>): Promise<string> {
-  return (texts[text] ?? (/^zh\b/i.test(lang) ? zh : en)[text]).replace('{why}', () => why);
+/** A fault of the app or the server has one text for users. `lang` is a whole language tag, and `texts` the element's property of that name. */
+export function say(text: Text, lang: string, texts: Record<string, string>): string {
+  const notes: Record<string, string> = NOTES[languageFor(lang)];
+  const shown = text === 'noViewers' ? 'notSignedIn' : text;
+  const key = shown in notes ? shown : 'chatUnavailable';
+  return texts[key] ?? notes[key];
 }

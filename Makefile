@@ -57,7 +57,7 @@ CXXFLAGS_ALL := -std=c++23 $(OPT) -Wall -Wextra $(FATAL) -fPIC -fvisibility=hidd
 LDFLAGS_ALL := -pthread $(SANITIZE_$(SAN)) $(LDFLAGS)
 
 LIB_LIBS := -lwebsockets -levent_core -levent_extra -levent_openssl -levent_pthreads -lrocksdb -lstdc++ -lsnappy \
-	-lsqlite3 -lutf8proc -lcjose -ljansson -lyaml -lcurl -lnghttp2 -lprotobuf-c -lssl -lcrypto -lz
+	-lsqlite3 -lutf8proc -lxxhash -lcjose -ljansson -lyaml -lcurl -lnghttp2 -lprotobuf-c -lssl -lcrypto -lz
 
 LIB_SRC := $(foreach r,$(ROOMS),$(sort $(wildcard lib/$(r)/*.c)))
 # What takes longest to compile is first, so that nobody waits for it at the end.
@@ -78,7 +78,7 @@ EXAMPLES := $(sort $(wildcard examples/*.c))
 
 # What a bare Debian 12, Debian 13 or Ubuntu 24.04 needs; `make deps` installs only what is missing.
 DEPS_BUILD := gcc g++ make pkg-config libc6-dev libevent-dev libnghttp2-dev libwebsockets-dev librocksdb-dev libsnappy-dev \
-	libprotobuf-c-dev protobuf-c-compiler libjansson-dev libssl-dev libcurl4-openssl-dev libyaml-dev libcjose-dev libsqlite3-dev libutf8proc-dev zlib1g-dev libjemalloc-dev
+	libprotobuf-c-dev protobuf-c-compiler libjansson-dev libssl-dev libcurl4-openssl-dev libyaml-dev libcjose-dev libsqlite3-dev libutf8proc-dev libxxhash-dev zlib1g-dev libjemalloc-dev
 DEPS_TEST := python3-jwt python3-cryptography iproute2 abigail-tools libcmocka-dev python3 openssl
 DEPS_WEB := $(if $(shell command -v npm),,nodejs npm) ca-certificates
 # Debian's Go and Rust are too old for the suites: see CONTRIBUTING.md.

@@ -25,6 +25,7 @@ library() {
     libssl-dev) echo openssl/ssl.h ssl ;;
     libutf8proc-dev) echo utf8proc.h utf8proc ;;
     libwebsockets-dev) echo libwebsockets.h websockets ;;
+    libxxhash-dev) echo xxhash.h xxhash ;;
     libyaml-dev) echo yaml.h yaml ;;
     zlib1g-dev) echo zlib.h z ;;
     esac

@@ -13,7 +13,7 @@ with-clang: deps ## clang builds a server without warnings, and people chat thro
 
 # Debian has no other libraries for musl, so nothing is linked.  Their headers are taken without those of glibc.
 MUSL_HEADERS := asm asm-generic cjose curl event2 jansson* jemalloc libwebsockets* linux lws* nghttp2 openssl protobuf-c \
-	rocksdb snappy-c.h sqlite3.h utf8proc.h yaml.h zconf.h zlib.h sys/capability.h sys/queue.h ev.h uv*
+	rocksdb snappy-c.h sqlite3.h utf8proc.h xxhash.h yaml.h zconf.h zlib.h sys/capability.h sys/queue.h ev.h uv*
 with-musl: deps ## the C files of library and server compile for musl without warnings
 	$(call install_deps,musl-tools)
 	@mkdir -p build/musl/include
@@ -28,7 +28,7 @@ CONDA_TESTS := $(patsubst %.c,build/conda/%,$(wildcard test/unit/store/test_*.c)
 build/conda/test/%.o: CFLAGS_ALL += -Wno-deprecated-declarations # of cmocka 2
 with-conda: deps server ## conda-forge's newest GCC, RocksDB and other libraries: the store's tests and a chat
 	$(call conda_environment,conda-env,gxx_impl_linux-64 sysroot_linux-64=2.34 rocksdb libwebsockets libevent libnghttp2 \
-	  snappy protobuf-c jansson openssl libcurl yaml libsqlite libutf8proc zlib jemalloc cmocka)
+	  snappy protobuf-c jansson openssl libcurl yaml libsqlite libutf8proc xxhash zlib jemalloc cmocka)
 	@cp -au /usr/include/cjose $(CONDA_ENV)/include/ && cp -au /usr/lib/x86_64-linux-gnu/libcjose.so* $(CONDA_ENV)/lib/
 	+@PATH=$(CONDA_ENV)/bin:$$PATH $(PORTS_MAKE) B=build/conda TEST_LINKER= \
 	  CC="x86_64-conda-linux-gnu-gcc -isystem $(CONDA_ENV)/include" CXX="x86_64-conda-linux-gnu-g++ -isystem $(CONDA_ENV)/include" \

@@ -204,7 +204,11 @@ void wk_sigv4_get_as(struct wk_buf *out, const struct wk_s3 *s3, wkim_slice obje
 {
     struct wk_buf query = WK_BUF_INIT;
 
-    wk_buf_printf(&query, "&response-cache-control=private%%2Cmax-age%%3D%" PRIu64, s3->expires_s);
+    wk_buf_printf(&query, "&response-cache-control=");
+    if (s3->no_store)
+        wk_buf_printf(&query, "no-store");
+    else
+        wk_buf_printf(&query, "private%%2Cmax-age%%3D%" PRIu64, s3->expires_s);
     wk_buf_printf(&query, "&response-content-disposition=");
     sigv4_escape(&query, disposition);
     const struct request r = { .method = "GET",

@@ -15,6 +15,7 @@ struct wk_s3 {
     bool path_style;
     bool proxy_strips_path; /* the server does not see the path before the bucket */
     bool conditional;       /* a PUT has "If-None-Match: *" */
+    bool no_store;          /* the response to a GET may not be cached */
     uint64_t signed_s, expires_s;
 };
 

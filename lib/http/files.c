@@ -162,7 +162,7 @@ static bool files_add_etag(struct wk_req *r, const struct wk_jsonbuf *b)
 }
 
 bool wk_files_answer_packed(struct wk_req *r, const char *folder, wkim_slice name,
-                            bool is_immutable)
+                            const char *caching)
 {
     char packed[128];
     struct wk_jsonbuf b;
@@ -186,9 +186,8 @@ bool wk_files_answer_packed(struct wk_req *r, const char *folder, wkim_slice nam
     wk_answer_field(r, "X-Content-Type-Options", "nosniff");
     wk_answer_field(r, "Referrer-Policy", "no-referrer");
     wk_answer_field(r, "Vary", "Accept-Encoding");
-    wk_answer_field(r, "Cache-Control",
-                    is_immutable ? "public, max-age=31536000, immutable" : "no-cache");
-    if (!is_immutable && files_add_etag(r, &b)) {
+    wk_answer_field(r, "Cache-Control", caching);
+    if (!strstr(caching, "immutable") && files_add_etag(r, &b)) {
         wk_jsonbuf_fini(&b);
         wk_answer_text(r, 304, files_content_type(name), "");
         return true;

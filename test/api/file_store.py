@@ -116,6 +116,12 @@ class StoreChecks(srv.Running):
     files: Any
     assertEqual: Any  # noqa: N815
 
+    def test_a_link_can_forbid_caching(self) -> None:
+        _, ann, bob = start(self, self.files())
+        url = bob.ok("/file/links", **ROOM, file_ids=[ann.store(b"x", "image/png")], no_store=True)["links"][0]["url"]
+        status, headers, body = fetch(url)
+        self.assertEqual((status, headers["Cache-Control"], body), (200, "no-store", b"x"))
+
     def test_a_file_comes_back_with_its_type_and_name(self) -> None:
         _, ann, bob = start(self, self.files())
         name = '季度 "报告"; 100%.xlsx'

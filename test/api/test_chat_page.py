@@ -10,6 +10,7 @@ from pathlib import Path
 import server as srv
 
 FILES = {"embed.js": b"// the element\n" * 50, "frame.html": b"<!doctype html>", "frame-ABCD2345.js": b"// the chat\n" * 50}
+CACHING = {"embed.js": "max-age=0, stale-while-revalidate=2592000", "frame.html": "no-cache", "frame-ABCD2345.js": "public, max-age=31536000, immutable"}
 APP = "https://app.example.com"
 Response = tuple[int, http.client.HTTPMessage, bytes]
 
@@ -56,7 +57,7 @@ class ChatPage(srv.Running, unittest.TestCase):
             status, headers, body = self.get(name, Accept_Encoding="br, gzip;q=0.5", Origin=APP)
             self.assertEqual((status, headers["Content-Encoding"], gzip.decompress(body)), (200, "gzip", content))
             self.assertEqual(headers.get_all("Content-Type"), [f"text/{'html' if 'html' in name else 'javascript'}; charset=utf-8"])
-            self.assertEqual(headers.get_all("Cache-Control"), ["public, max-age=31536000, immutable" if "-" in name else "no-cache"])
+            self.assertEqual(headers.get_all("Cache-Control"), [CACHING[name]])
             self.assertEqual((headers["Access-Control-Allow-Origin"], headers["Vary"]), ("*", "Accept-Encoding"))
             for refusal in "identity", "gzip;q=0", "gzip; q=0.0, br;q=1":
                 self.assertEqual(self.get(name, Accept_Encoding=refusal)[2], content)
@@ -85,6 +86,11 @@ class ChatPage(srv.Running, unittest.TestCase):
         self.assertEqual([self.get(name)[0] for name in ("frame.htm%6c", "frame.html/", "./frame.html")], [404] * 3)
         config = json.loads(self.get("config.js")[2].removeprefix(b"export default ").rstrip(b";\n"))
         self.assertEqual((config["origins"], config["self_service"]), (origins, 1))
+
+    def test_the_frame_has_an_embedder_policy_on_request(self) -> None:
+        self.start(page=True)
+        for asked, given in ("", None), ("credentialless", "credentialless"), ("require-corp", "require-corp"), ("other", None):
+            self.assertEqual(self.get(f"frame.html?embedder={asked}")[1]["Cross-Origin-Embedder-Policy"], given)
 
     def test_a_star_admits_every_origin(self) -> None:
         self.start(page=True, origins=[APP, "*"])

@@ -5,6 +5,7 @@
 #include "http/route.h"
 #include "http/transfer/transfer.h"
 #include "node/charged.h"
+#include "node/file_links.h"
 #include "node/node.h"
 #include "node/people.h"
 
@@ -17,7 +18,7 @@ struct file_body {
     struct wk_strs file_ids, names;
     uint64_t size, limit;
     uint8_t channel_type;
-    const json_t *enforce, *avatar, *for_message;
+    const json_t *enforce, *avatar, *for_message, *no_store;
     const char *address; /* of the client API for this caller, if the files are in a folder */
 };
 
@@ -26,7 +27,8 @@ struct file_body {
     F(login_uid, STR), F(uid, STR), F(channel_id, STR), F(channel_type, U8), F(avatar, BOOL)
 static const struct wk_field upload_fields[] = { CHANNEL, F(size, U64), F(content_type, STR),
                                                  F(enforce, BOOL), F(for_message, BOOL) };
-static const struct wk_field links_fields[] = { CHANNEL, F(file_ids, STRS), F(names, STRS) };
+static const struct wk_field links_fields[] = { CHANNEL, F(file_ids, STRS), F(names, STRS),
+                                                F(no_store, BOOL) };
 static const struct wk_field list_fields[] = { F(login_uid, STR),   F(channel_id, STR),
                                                F(channel_type, U8), F(kind, STR),
                                                F(cursor, STR),      F(limit, U64) };
@@ -184,15 +186,20 @@ void wk_api_file_links(struct wk_req *r)
 {
     const struct file_body *b = file_decode(r);
 
-    if (b && file_is_avatar(b))
-        file_call(r, file_on_links,
-                  wkim_avatar_links(wk_req_node(r), b->file_ids.p, b->file_ids.n, wk_req_queue(r),
-                                    WKIM_TAG(&r->call)));
-    else if (b)
-        file_call(r, file_on_links,
-                  wkim_file_links_named(wk_req_node(r), b->login_uid, b->channel_id,
-                                        b->channel_type, b->file_ids.p, b->file_ids.n, b->names.p,
-                                        b->names.n, wk_req_queue(r), WKIM_TAG(&r->call)));
+    if (!b)
+        return;
+    const struct wk_file_links links = { .login_uid = b->login_uid,
+                                         .channel_id = b->channel_id,
+                                         .file_ids = b->file_ids.p,
+                                         .names = b->names.p,
+                                         .n_file_ids = b->file_ids.n,
+                                         .n_names = b->names.n,
+                                         .channel_type = b->channel_type,
+                                         .are_avatars = file_is_avatar(b),
+                                         .no_store = json_is_true(b->no_store) };
+
+    file_call(r, file_on_links,
+              wk_file_links_with(wk_req_node(r), &links, wk_req_queue(r), WKIM_TAG(&r->call)));
 }
 
 /* ---- records --------------------------------------------------------------------------------- */

@@ -14,9 +14,12 @@
 #define PREFIX "/chat/"
 #define ORIGIN_CHARACTERS "abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ0123456789+-._:/"
 #define POLICY                                                                                     \
-    "default-src 'self'; style-src 'self' 'unsafe-inline'; connect-src * ws: wss:; "               \
+    "default-src 'self'; style-src * 'unsafe-inline'; font-src * data:; connect-src * ws: wss:; "  \
     "img-src * blob: data:; media-src * blob:; base-uri 'none'; form-action 'none'; "              \
     "object-src 'none'"
+/* An app's page may start without a network, so a browser may use the script that it has while it
+ * asks for the next one. */
+#define SCRIPT_CACHING "max-age=0, stale-while-revalidate=2592000"
 
 bool wk_page_is_wanted(const struct wk_req *r)
 {
@@ -47,10 +50,22 @@ static void page_put_ancestors(struct wk_jsonbuf *b, const wkim_config *cfg)
     }
 }
 
+/* An app with a Cross-Origin-Embedder-Policy can only show a frame that has one too.  That
+ * restricts the frame's pictures, so the element asks for it only where it has to. */
+static void page_add_embedder_policy(struct wk_req *r)
+{
+    static const char *const policies[] = { "credentialless", "require-corp" };
+
+    for (size_t i = 0; i < sizeof(policies) / sizeof(*policies); i++)
+        if (wk_text_equal(wk_req_query(r, "embedder"), policies[i]))
+            wk_answer_field(r, "Cross-Origin-Embedder-Policy", policies[i]);
+}
+
 static bool page_add_policy(struct wk_req *r)
 {
     struct wk_jsonbuf b;
 
+    page_add_embedder_policy(r);
     wk_jsonbuf_init(&b);
     wk_jsonbuf_lit(&b, POLICY);
     page_put_ancestors(&b, r->thread->http->client_api->config);
@@ -63,6 +78,19 @@ static bool page_add_policy(struct wk_req *r)
     return ok;
 }
 
+static bool page_has_push(const wkim_config *cfg)
+{
+    return *wkim_config_get(cfg, "push.httpAddr") || wkim_config_int(cfg, "push.inProcess");
+}
+
+static const char *page_caching(wkim_slice name)
+{
+    if (wk_text_equal(name, "embed.js") || wk_text_equal(name, "unread.js"))
+        return SCRIPT_CACHING;
+    /* The build puts a hyphen and a hash into the name of each file that never changes. */
+    return memchr(name.p, '-', name.n) ? "public, max-age=31536000, immutable" : "no-cache";
+}
+
 static void page_answer_config(struct wk_req *r)
 {
     const wkim_config *cfg = r->thread->http->client_api->config;
@@ -72,6 +100,7 @@ static void page_answer_config(struct wk_req *r)
     wk_jsonbuf_init(&b);
     wk_jsonbuf_lit(&b, "export default ");
     wk_demo_put_features(r, &b);
+    wk_jsonbuf_member_u64(&b, "push", page_has_push(cfg));
     wk_jsonbuf_lit(&b, ",\"origins\":[");
     for (size_t i = 0; i < wkim_config_list(cfg, "clientApi.origins", i, &origin); i++) {
         if (i)
@@ -98,8 +127,6 @@ void wk_page_answer(struct wk_req *r)
 {
     const char *demo_dir = r->thread->http->host.options.demo_dir;
     const wkim_slice name = { r->head.path.p + strlen(PREFIX), r->head.path.n - strlen(PREFIX) };
-    /* The build puts a hyphen and a hash into the name of each file that never changes. */
-    const bool is_immutable = memchr(name.p, '-', name.n) != NULL;
     char folder[4096];
 
     wk_answer_field(r, "Access-Control-Allow-Origin", "*");
@@ -113,7 +140,7 @@ void wk_page_answer(struct wk_req *r)
         page_answer_config(r);
     else if (wk_text_ends(name, ".html") && !page_add_policy(r))
         wk_answer_code(r, WKIM_ENOMEM, NULL);
-    else if (wk_files_answer_packed(r, folder, name, is_immutable))
+    else if (wk_files_answer_packed(r, folder, name, page_caching(name)))
         return;
     else if (wk_text_equal(name, "embed.js") || wk_text_equal(name, "frame.html"))
         page_refuse(r, 503, "unavailable",

@@ -79,7 +79,9 @@ static void admit_check_url(struct wk_transfer *t)
         return;
     }
     signer.signed_s = t->grant.signed_s = admit_read_date(wk_req_query(r, "X-Amz-Date"));
-    signer.expires_s = t->cache_s = wk_req_query_u64(r, "X-Amz-Expires");
+    signer.expires_s = wk_req_query_u64(r, "X-Amz-Expires");
+    signer.no_store = wk_text_equal(wk_req_query(r, "response-cache-control"), "no-store");
+    t->cache_s = signer.no_store ? 0 : signer.expires_s;
     t->grant.type = wk_str(wk_req_field(r, "Content-Type"));
     t->disposition = admit_copy(r, wk_req_query(r, "response-content-disposition"));
     if (!admit_is_signed(t, &signer))

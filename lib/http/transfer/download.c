@@ -93,7 +93,7 @@ static void download_describe(struct wk_transfer *t, int status, const char *eta
     char text[96];
 
     (void)snprintf(text, sizeof(text), "private,max-age=%" PRIu64, t->cache_s);
-    wk_answer_field(r, "Cache-Control", text);
+    wk_answer_field(r, "Cache-Control", t->cache_s ? text : "no-store");
     wk_answer_field(r, "ETag", etag);
     wk_answer_field(r, "Accept-Ranges", "bytes");
     wk_answer_field(r, "Content-Type", download_type(t->file.type));

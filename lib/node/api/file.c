@@ -8,12 +8,14 @@
 #include <strings.h>
 
 #include "base/hex.h"
+#include "base/level.h"
 #include "base/sized.h"
 #include "im/answer.h"
 #include "im/channel/file_records.h"
 #include "im/charge.h"
 #include "im/profile.h"
 #include "node/charged.h"
+#include "node/file_links.h"
 #include "node/files/url.h"
 #include "node/people.h"
 
@@ -27,6 +29,7 @@ struct asking {
     struct wk_buf kept; /* for the answer */
     wkim_slice payer;
     uint64_t charged_bytes;
+    bool no_store;
     void (*done)(struct wk_call *c); /* NULL: the first answer is the last. */
 };
 
@@ -388,6 +391,8 @@ static int file_sign_links(struct asking *a, const wkim_slice *ids, const wkim_s
                                                       : wk_refuse(WKIM_ENOMEM, "out of memory");
 
     wk_file_signing_keep_stable(&s);
+    /* An older node that shares the folder would refuse the signature of such a link. */
+    s.s3.no_store = a->no_store && (!s.dir || wkim_node_level(a->target.node) >= WK_LEVEL_9);
     for (size_t i = 0; rc == WKIM_OK && i < n; i++) {
         const wkim_slice name = names ? names[i] : WK_LIT("");
 
@@ -403,29 +408,45 @@ static int file_sign_links(struct asking *a, const wkim_slice *ids, const wkim_s
     return rc;
 }
 
+int wk_file_links_with(wkim_node *n, const struct wk_file_links *l, wkim_queue *q, uint64_t tag)
+{
+    struct asking s = { .no_store = l->no_store };
+    const size_t n_names = l->are_avatars ? 0 : l->n_names;
+    int rc = wk_file_ready(n, true);
+
+    if (rc == WKIM_OK)
+        rc = wk_api_check_given("file_ids", l->file_ids, l->n_file_ids);
+    if (rc == WKIM_OK)
+        rc = wk_api_check_given("names", l->names, n_names);
+    if (rc == WKIM_OK)
+        rc = wk_api_check_count("file_ids", l->n_file_ids, WKIM_FILE_LINKS_MAX);
+    if (rc == WKIM_OK && n_names && n_names != l->n_file_ids)
+        rc = wk_refuse(WKIM_EINVAL, "names must have one entry for each of file_ids");
+    if (rc == WKIM_OK && l->are_avatars)
+        rc = file_begin_avatar(&s, n, WK_LIT(WKIM_SYSTEM_UID));
+    else if (rc == WKIM_OK)
+        rc = file_begin(&s, n, l->login_uid, l->channel_id, l->channel_type, WKIM_ACTION_READ);
+    if (rc != WKIM_OK)
+        return rc;
+    rc = file_sign_links(&s, l->file_ids, n_names ? l->names : NULL, l->n_file_ids);
+    return file_end(&s, rc, file_fill, q, tag);
+}
+
 int wkim_file_links_named(wkim_node *n, wkim_slice login_uid, wkim_slice channel_id,
                           uint8_t channel_type, const wkim_slice *file_ids, size_t n_file_ids,
                           const wkim_slice *names, size_t n_names, wkim_queue *q, uint64_t tag)
 {
     WK_REMOTE_READ(&login_uid, &channel_id, &channel_type, &file_ids, &n_file_ids, &names,
                    &n_names);
-    struct asking s = { 0 };
-    int rc = wk_file_ready(n, true);
+    const struct wk_file_links links = { .login_uid = login_uid,
+                                         .channel_id = channel_id,
+                                         .file_ids = file_ids,
+                                         .names = names,
+                                         .n_file_ids = n_file_ids,
+                                         .n_names = n_names,
+                                         .channel_type = channel_type };
 
-    if (rc == WKIM_OK)
-        rc = wk_api_check_given("file_ids", file_ids, n_file_ids);
-    if (rc == WKIM_OK)
-        rc = wk_api_check_given("names", names, n_names);
-    if (rc == WKIM_OK)
-        rc = wk_api_check_count("file_ids", n_file_ids, WKIM_FILE_LINKS_MAX);
-    if (rc == WKIM_OK && n_names && n_names != n_file_ids)
-        rc = wk_refuse(WKIM_EINVAL, "names must have one entry for each of file_ids");
-    if (rc == WKIM_OK)
-        rc = file_begin(&s, n, login_uid, channel_id, channel_type, WKIM_ACTION_READ);
-    if (rc != WKIM_OK)
-        return rc;
-    rc = file_sign_links(&s, file_ids, n_names ? names : NULL, n_file_ids);
-    return file_end(&s, rc, file_fill, q, tag);
+    return wk_file_links_with(n, &links, q, tag);
 }
 
 int wk_file_admit_read(wkim_node *n, wkim_slice login_uid, wkim_slice channel_id,
@@ -502,16 +523,9 @@ int wkim_avatar_links(wkim_node *n, const wkim_slice *file_ids, size_t n_file_id
                       uint64_t tag)
 {
     WK_REMOTE_READ(&file_ids, &n_file_ids);
-    struct asking s = { 0 };
-    int rc = wk_file_ready(n, true);
+    const struct wk_file_links links = { .file_ids = file_ids,
+                                         .n_file_ids = n_file_ids,
+                                         .are_avatars = true };
 
-    if (rc == WKIM_OK)
-        rc = wk_api_check_given("file_ids", file_ids, n_file_ids);
-    if (rc == WKIM_OK)
-        rc = wk_api_check_count("file_ids", n_file_ids, WKIM_FILE_LINKS_MAX);
-    if (rc == WKIM_OK)
-        rc = file_begin_avatar(&s, n, WK_LIT(WKIM_SYSTEM_UID));
-    if (rc != WKIM_OK)
-        return rc;
-    return file_end(&s, file_sign_links(&s, file_ids, NULL, n_file_ids), file_fill, q, tag);
+    return wk_file_links_with(n, &links, q, tag);
 }

@@ -3,7 +3,7 @@
 # A folder without a layer of its own (http/api) belongs to the room above it.
 # A room includes only rooms listed here for it (all of a lower layer) and its own headers.
 ROOMS := base quota crypto raft wal shard peer proto store members bundle foreign loop session cluster backup control link config \
-	im im/channel im/owner im/records im/user im/conversation im/command im/deliver im/message im/event im/history im/holder im/feed im/update im/group im/import im/search im/push im/erasure im/people im/view im/machine \
+	im im/channel im/owner im/records im/user im/conversation im/command im/deliver im/message im/event im/history im/holder im/feed im/update im/group im/import im/search im/push im/erasure im/people im/view im/remind im/machine \
 	hook node node/conn node/api node/files node/health node/offline net listen sim sim/api \
 	jwt config/load outbound remote registry plugin fulltext http http/api http/auth http/client http/health http/manager http/metrics http/transfer service
 # Only wkim_service and wkim_config_load need these.  libwkim-node lacks them.
@@ -51,6 +51,7 @@ LAYER_im/import       := 11
 LAYER_im/erasure      := 11
 LAYER_im/people       := 11
 LAYER_im/view         := 11
+LAYER_im/remind       := 10
 LAYER_im/machine      := 12
 LAYER_node    := 13
 LAYER_node/conn := 14
@@ -123,10 +124,11 @@ USES_im/import       := base shard proto store cluster im im/channel im/user im/
 USES_im/erasure      := base shard proto store cluster im im/channel im/conversation im/event im/user im/message im/history im/update
 USES_im/people       := base crypto shard proto store cluster im im/channel im/conversation im/user im/deliver im/message im/update
 USES_im/view         := base shard proto store cluster im im/channel im/history im/update
+USES_im/remind       := base shard proto store cluster im im/channel im/conversation im/message im/event
 USES_im/machine      := base shard proto store cluster im im/channel im/owner im/user im/conversation im/command im/deliver im/message im/push \
-	im/event im/feed im/update im/group im/history im/holder im/import im/records im/erasure im/people im/search im/view
+	im/event im/feed im/update im/group im/history im/holder im/import im/records im/erasure im/people im/search im/view im/remind
 USES_hook    := base quota shard proto store
-USES_node    := base quota net crypto raft wal shard peer proto store loop session cluster link control members config im im/channel im/message im/event im/feed im/update im/erasure im/import hook backup
+USES_node    := base quota net crypto raft wal shard peer proto store loop session cluster link control members config im im/channel im/message im/event im/feed im/update im/erasure im/import im/remind hook backup
 USES_listen  := base crypto quota proto net node
 USES_node/conn := base net crypto shard proto loop session cluster im im/owner node
 USES_node/api  := base quota config crypto shard proto store cluster im im/erasure im/event im/feed im/update im/import im/records im/search bundle foreign backup node im/conversation im/channel
@@ -157,6 +159,7 @@ THIRD_cluster := sys/param.h
 THIRD_im/channel := sys/param.h
 THIRD_im/conversation := sys/param.h
 THIRD_im/history := sys/param.h
+THIRD_im/remind := sys/param.h
 THIRD_bundle := jansson.h zlib.h openssl/evp.h
 THIRD_foreign := snappy-c.h jansson.h
 THIRD_node := jansson.h sys/sendfile.h

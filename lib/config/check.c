@@ -524,8 +524,43 @@ static void check_events(struct report *r, const char *key)
     }
 }
 
+static bool check_lists_unread(const struct report *r, const char *key)
+{
+    const char *item;
+
+    for (size_t i = 0; i < wkim_config_list(r->c, key, 0, NULL); i++) {
+        (void)wkim_config_list(r->c, key, i, &item);
+        if (strcmp(item, "msg.unread") == 0)
+            return true;
+    }
+    return false;
+}
+
+static void check_reminders(struct report *r)
+{
+    const char *key = "webhook.unreadAfter";
+    const bool in_focus = check_lists_unread(r, "webhook.focusEvents");
+    const bool in_process = check_lists_unread(r, "webhook.inProcessEvents");
+    const bool has_receiver = check_filled(r, "webhook.httpAddr") ||
+                              check_filled(r, "webhook.grpcAddr") ||
+                              check_on(r, "webhook.inProcess");
+    const bool takes_all = !wkim_config_list(r->c, "webhook.focusEvents", 0, NULL);
+
+    if (!wkim_config_int(r->c, key)) {
+        if (in_focus || in_process)
+            check_say(r, 0, key, "is 0, so the event msg.unread is never sent");
+    } else if (!check_on(r, "conversation.on")) {
+        check_say(r, 0, key, "has no effect while conversation.on is false");
+    } else if (!in_process && !has_receiver) {
+        check_say(r, 0, key, "has no effect without webhook.httpAddr or a hook for msg.unread");
+    } else if (!in_process && !in_focus && !takes_all) {
+        check_say(r, 0, key, "has no effect until webhook.focusEvents lists msg.unread");
+    }
+}
+
 static void check_words(struct report *r)
 {
+    check_reminders(r);
     check_events(r, "webhook.focusEvents");
     check_events(r, "webhook.inProcessEvents");
     if (check_filled(r, "webhook.httpAddr") && check_filled(r, "webhook.grpcAddr"))

@@ -123,6 +123,49 @@ static int body_reports(struct wk_webhook_request *q)
     return q->body.oom ? WKIM_ENOMEM : WKIM_OK;
 }
 
+struct wk_webhook_reminder wk_webhook_reminder_of(wkim_slice item)
+{
+    struct wk_webhook_reminder m = { .records = wk_cursor(item) };
+
+    m.uid = wk_cursor_str(&m.records);
+    m.unread = wk_cursor_varint(&m.records);
+    return m;
+}
+
+/* A direct chat is named as the reminded user knows it, by the other one. */
+static void body_put_reminder(struct wk_buf *b, struct wk_webhook_reminder m, bool pair_ids)
+{
+    struct wk_cursor newest = m.records;
+    struct wk_record r = { 0 };
+    wkim_channel_id id;
+
+    (void)wk_record_decode(&r, wk_cursor_str(&newest));
+    wkim_channel_id_read(&id, r.channel_type, r.channel_id);
+    body_put_field(b, "{\"uid\":\"", m.uid);
+    body_put_field(b, ",\"channel_id\":\"",
+                   r.channel_type == WKIM_CHANNEL_PERSON ? body_receiver(&id, m.uid) : id.base);
+    body_put_number(b, ",\"channel_type\":", r.channel_type);
+    body_put_number(b, ",\"unread\":", m.unread);
+    wk_buf_lit(b, ",\"messages\":[");
+    while (wk_record_decode(&r, wk_cursor_str(&m.records)) == WKIM_OK) {
+        body_notify_message(b, &r, pair_ids);
+        wk_buf_lit(b, wk_cursor_left(&m.records) ? "}," : "}");
+    }
+    wk_buf_lit(b, "]}");
+}
+
+static int body_reminders(struct wk_webhook_request *q)
+{
+    wk_buf_u8(&q->body, '[');
+    for (struct wk_cursor c = wk_cursor(wk_buf_slice(&q->items)); wk_cursor_left(&c) && !c.bad;) {
+        body_put_reminder(&q->body, wk_webhook_reminder_of(wk_cursor_str(&c)), q->pair_ids);
+        if (wk_cursor_left(&c))
+            wk_buf_u8(&q->body, ',');
+    }
+    wk_buf_u8(&q->body, ']');
+    return q->body.oom ? WKIM_ENOMEM : WKIM_OK;
+}
+
 /* As the sender named the channel; nothing when it named receivers. */
 static wkim_slice body_sent_channel(const struct wk_webhook_request *q)
 {

@@ -14,6 +14,7 @@
 #include "base/blob.h"
 #include "base/buf.h"
 #include "base/clock.h"
+#include "base/cursor.h"
 #include "base/list.h"
 #include "base/logger.h"
 #include "base/metric.h"
@@ -49,6 +50,14 @@ const char *wk_webhook_event_name(int event);
 uint64_t wk_webhook_backoff_ms(uint32_t attempt);
 /* True when `name` is wanted: the list is empty or holds it. */
 bool wk_webhook_focused(const char *const *names, size_t n, int event);
+
+/* An item of msg.unread: str uid, varint unread, and the messages, newest first. */
+struct wk_webhook_reminder {
+    wkim_slice uid;
+    uint64_t unread;
+    struct wk_cursor records; /* (str record)* */
+};
+struct wk_webhook_reminder wk_webhook_reminder_of(wkim_slice item);
 
 struct wk_webhook_row {
     uint32_t slot, epoch;

@@ -158,6 +158,7 @@ struct im_options {
     uint8_t history;            /* channel.history: enum wk_member_history */
     bool conversations_off;     /* none are kept, none are shown */
     bool quiet_uncounted;       /* conversation.countQuiet is off */
+    uint64_t unread_after_ms;   /* webhook.unreadAfter; 0: off, or nobody takes msg.unread */
     uint64_t summary_bytes;     /* the cache of im/channel/summary.h, all shards together */
     bool eager_dormancy;        /* for tests: every account counts as large, every row as idle */
     uint64_t conversations_max; /* rows of a user a sync looks at */

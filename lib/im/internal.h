@@ -313,6 +313,11 @@ struct im_slot {
         uint64_t commands;     /* applied so far */
         uint64_t scanned;      /* ... when the last scan began */
     } sweep;
+    struct im_reminders {      /* of the leader (remind/queue.c) */
+        struct wk_timer timer; /* Its function is set while we lead. */
+        uint64_t first_ms;     /* Apart from those of the pass, the queue has no earlier row. */
+        struct im_remind_pass *pass; /* NULL: none is under way */
+    } reminders;
     struct wk_buf push_news;   /* (im_push_news)*, see push_store.h */
     uint64_t push_news_from;   /* the mark of their beginning; 0: none are kept */
     struct wk_map anchors;     /* stream messages of late (anchor.c) */

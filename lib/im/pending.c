@@ -117,7 +117,7 @@ static enum wk_class pending_class(const struct im *im, enum im_pending what, wk
         (void)wk_cursor_u64(&c);
         return im_quota_of(im, pending_status_uid(wk_cursor_rest(&c)))->cls;
     }
-    if (!pending_is_message(what) && what != IM_PENDING_PUSH)
+    if (!pending_is_message(what) && what != IM_PENDING_PUSH && what != IM_PENDING_UNREAD)
         return WK_CLASS_USER;
     im_channel_key_decode(&c, &key);
     wkim_channel_id_read(&id, key.type, key.id);

@@ -392,6 +392,8 @@ static int hook_setup_events(struct wkim_node *n, struct im_options *o, struct w
         wk_log(&n->log, WK_LOG_ERROR, "node", "webhook_not_sent",
                "reason=\"%s is set, but nobody carries the requests (wkim_node_hooks)\"", key);
     o->pending = focus[TO_ADDRESS] | focus[TO_PROGRAM];
+    if (o->pending & 1u << IM_PENDING_UNREAD && wkim_config_int(n->cfg, "conversation.on"))
+        o->unread_after_ms = (uint64_t)wkim_config_int(n->cfg, "webhook.unreadAfter");
     o->any_device_counts =
         in_process && !n->set.token_auth && !hook_wants(n, TO_ADDRESS, WK_WEBHOOK_OFFLINE);
     o->lists_sender = wk_compat(n->cfg, WK_COMPAT_ANY_DEVICE_ONLINE);

@@ -1,6 +1,7 @@
 #include "node/hook_rows.h"
 #include "im/event/event.h"
 #include "im/push_requests.h"
+#include "im/remind/remind.h"
 
 #define REMOVE_DELAY_MS 100 /* rows removed together in one command */
 #define REMOVE_IDS_MAX 512
@@ -85,6 +86,8 @@ static void rows_read_run(struct wk_read_job *j)
                                 &p->out, &p->more);
         if (p->rc == WKIM_OK && what == IM_PENDING_STREAM)
             p->rc = im_events_fill_webhook(r->h->node->im, p->slot, &p->out);
+        if (p->rc == WKIM_OK && what == IM_PENDING_UNREAD)
+            p->rc = im_remind_fill_webhook(r->h->node->im, p->slot, left, &p->out, &p->more);
         left = left > p->out.n ? left - p->out.n : 0;
     }
 }

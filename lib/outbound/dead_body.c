@@ -113,6 +113,26 @@ static int body_update(wkim_node *node, json_t *messages, bool recall_removes)
     return rc;
 }
 
+/* The same for the items of msg.unread.  A reminder goes with its last message. */
+static int body_update_reminders(wkim_node *node, json_t *reminders)
+{
+    for (size_t i = json_array_size(reminders); i > 0; i--) {
+        json_t *reminder = json_array_get(reminders, i - 1);
+        json_t *messages = json_object_get(reminder, "messages");
+        const size_t before = json_array_size(messages);
+        const int rc = body_update(node, messages, true);
+
+        if (rc < 0)
+            return rc;
+        const json_int_t gone = (json_int_t)(before - json_array_size(messages));
+        (void)json_integer_set(json_object_get(reminder, "unread"),
+                               body_number(reminder, "unread") - gone);
+        if (!json_array_size(messages))
+            (void)json_array_remove(reminders, i - 1);
+    }
+    return 1;
+}
+
 int wk_dead_get_current(struct wk_dead *d, wkim_node *node, uint64_t id,
                         struct wk_dead_item *letter, char **body)
 {
@@ -128,7 +148,12 @@ int wk_dead_get_current(struct wk_dead *d, wkim_node *node, uint64_t id,
     /* A recalled message is not worth a push, and it has no stream any more. */
     const bool recall_removes = push || strcmp(letter->event, "msg.stream") == 0;
 
-    rc = messages ? body_update(node, messages, recall_removes) : WKIM_ECORRUPT;
+    if (!messages)
+        rc = WKIM_ECORRUPT;
+    else if (strcmp(letter->event, "msg.unread") == 0)
+        rc = body_update_reminders(node, messages);
+    else
+        rc = body_update(node, messages, recall_removes);
     if (rc >= 0 && letter->target == WKIM_HOOK_PUSH)
         rc = body_recheck(node, messages, &letter->items);
     if (rc >= 0 && json_object_del(root, STORED_CHANNEL) == 0)

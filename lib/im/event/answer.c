@@ -1,10 +1,12 @@
 /* The stored answer of a stream, for those who were not there while it was written: as the text of
  * a notification, and in the webhook msg.stream.  Reader thread. */
 #include "im/event/internal.h"
+#include "base/json.h"
 
 #define PREVIEW_BYTES 1000 /* providers take about 4 KiB for a whole notification */
 
-int im_events_preview(struct im_slot *is, const struct wk_record *r, struct wk_buf *text)
+/* Appends the start of the saved answer, unless it is private.  "…" marks an incomplete one. */
+static int answer_preview(struct im_slot *is, const struct wk_record *r, struct wk_buf *text)
 {
     struct im_stream *st = NULL;
     const int rc = im_stream_of(is, r, &st);
@@ -21,6 +23,42 @@ int im_events_preview(struct im_slot *is, const struct wk_record *r, struct wk_b
     }
     im_stream_free(st);
     return text->oom ? WKIM_ENOMEM : rc;
+}
+
+/* Makes the answer the payload's `content`, where every sender of notifications looks for text. */
+static int answer_set_content(struct wk_buf *record, struct wk_record *r, wkim_slice text)
+{
+    struct wk_buf bytes = WK_BUF_INIT, changed = WK_BUF_INIT;
+    json_t *given = wk_json_load(r->payload, 0, NULL);
+    json_t *payload = json_is_object(given) ? json_incref(given) : json_object();
+    struct wk_record shown = *r;
+
+    if (json_object_set_new(payload, "type", json_integer(1)) == 0 &&
+        json_object_set_new(payload, "content", json_stringn((const char *)text.p, text.n)) == 0) {
+        wk_json_dump(&bytes, payload, 0);
+        shown.payload = wk_buf_slice(&bytes);
+    }
+    wk_record_encode(&changed, &shown);
+    changed.oom |= bytes.oom;
+    json_decref(given);
+    json_decref(payload);
+    wk_buf_fini(&bytes);
+    wk_buf_fini(record);
+    *record = changed;
+    return changed.oom ? WKIM_ENOMEM : wk_record_decode(r, wk_buf_slice(record));
+}
+
+int im_events_show_answer(struct im_slot *is, struct wk_buf *record, struct wk_record *r)
+{
+    struct wk_buf text = WK_BUF_INIT;
+
+    if (!(r->setting & WKIM_SETTING_STREAM))
+        return WKIM_OK;
+    int rc = answer_preview(is, r, &text);
+    if (rc == WKIM_OK && text.n)
+        rc = answer_set_content(record, r, wk_buf_slice(&text));
+    wk_buf_fini(&text);
+    return rc;
 }
 
 /* Appends nothing for a message that is gone. */

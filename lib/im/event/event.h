@@ -24,8 +24,9 @@ void im_events_lead(struct im_slot *is);
 bool im_stream_open_applied(struct im_slot *is, const struct im_command *cmd);
 enum wk_call_result im_streams_due_handle(struct im_slot *is, struct wk_call *c);
 /* answer.c, reader thread */
-/* Appends the start of the saved answer, unless it is private.  "…" marks an incomplete one. */
-int im_events_preview(struct im_slot *is, const struct wk_record *r, struct wk_buf *text);
+/* Puts the start of a stream's saved answer into its payload, as `content`.  *r is the decoded
+ * *record, and both are replaced. */
+int im_events_show_answer(struct im_slot *is, struct wk_buf *record, struct wk_record *r);
 /* Turns rows of im_pending_read into those of msg.stream (hook/body.c has their form). */
 int im_events_fill_webhook(struct im *im, uint32_t slot, struct wk_buf *rows);
 /* sync.c, sweep.c */

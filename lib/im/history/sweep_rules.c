@@ -93,6 +93,12 @@ static int rule_remove_row(const struct im_swept *r)
     return WKIM_OK;
 }
 
+/* For a table that commands read with im_row_get. */
+static int rule_remove_cached_row(const struct im_swept *r)
+{
+    return im_row_put(r->is, r->txn, (enum im_table)r->table, r->key, &(struct wk_buf)WK_BUF_INIT);
+}
+
 static int rule_remove_sent(const struct im_swept *r)
 {
     im_summary_drop(r->is, &r->channel);

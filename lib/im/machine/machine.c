@@ -46,6 +46,7 @@
 #include "im/owner/viewers.h"
 #include "im/people/people.h"
 #include "im/push/push.h"
+#include "im/remind/remind.h"
 #include "im/records/records.h"
 #include "im/push_store.h"
 #include "im/search/search.h"
@@ -128,6 +129,7 @@ static void machine_work_stop(struct im_slot *is)
         is->im->opt.on_close(is->im->opt.user, wk_slot_id(is->slot));
     im_keep_close(is);
     im_feed_unlead(is);
+    im_remind_unlead(is);
     im_events_drop_all(is);
     im_source_close(is);
     im_pace_unlead(is);
@@ -150,6 +152,7 @@ static void machine_work_start(struct im_slot *is)
     im_keep_lead(is);
     im_feed_lead(is);
     im_events_lead(is);
+    im_remind_lead(is);
     im_heal_start(is);
     if (is->im->opt.on_lead)
         is->im->opt.on_lead(is->im->opt.user, wk_slot_id(is->slot));
@@ -187,6 +190,7 @@ static void machine_slot_close(void *user, struct wk_slot *slot)
         return;
     im_keep_close(is);
     im_feed_unlead(is);
+    im_remind_unlead(is);
     im_events_drop_all(is);
     im_anchors_close(is);
     im_restore_news_stop(is);

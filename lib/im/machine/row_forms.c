@@ -21,6 +21,7 @@
 #include "im/profile.h"
 #include "im/push_requests.h"
 #include "im/records/records.h"
+#include "im/remind_requests.h"
 #include "im/report_requests.h"
 #include "im/restored.h"
 #include "im/skipped.h"
@@ -282,6 +283,7 @@ static void form_pending(struct wk_cursor *c, enum im_pending what)
         form_skip_rest(c);
         break;
     case IM_PENDING_REPORT: c->bad = wk_record_decode(&record, wk_cursor_rest(c)) != WKIM_OK; break;
+    case IM_PENDING_UNREAD: (void)im_reminder_take(&(struct im_reminder){ 0 }, c); break;
     case IM_PENDINGS: break;
     }
 }
@@ -366,6 +368,7 @@ static void form_read(enum im_table table, wkim_slice key, struct wk_cursor *c)
     case IM_TABLE_REVOKED:
     case IM_TABLE_REACTION:
     case IM_TABLE_WITHDRAWN:
+    case IM_TABLE_REMINDED:
     case IM_TABLE_REVISION:
     case IM_TABLE_DELIVERED:
     case IM_TABLE_FORGOTTEN: form_skip(c, U64); break;
@@ -414,6 +417,9 @@ static void form_read(enum im_table table, wkim_slice key, struct wk_cursor *c)
     case IM_TABLE_REPORT_QUEUE: form_pending(c, IM_PENDING_REPORT); break;
     case IM_TABLE_PENDING: break; /* It stands for several tables, which the caller tells apart. */
     case IM_TABLE_OPEN_STREAM: (void)im_stream_open_take(&(struct im_stream_open){ 0 }, c); break;
+    case IM_TABLE_REMIND_QUEUE:
+        (void)im_remind_period_take(&(struct im_remind_period){ 0 }, c);
+        break;
     case IM_TABLE_HINT: (void)im_update_take(&(struct im_update){ 0 }, c); break;
     case IM_TABLE_SWEEP: form_sweep(c, key); break;
     case IM_TABLE_KICK: form_kick(c); break;

@@ -83,16 +83,23 @@ static int audience_had_joined(const struct im_audience *a, const struct wk_row_
     return wk_member_scan(store, slot, &a->ask.key, list, WK_LIT(""), audience_stop, NULL);
 }
 
-int im_audience_receives(const struct im_audience *a, const struct wk_row_channel *row,
-                         wkim_slice uid, uint64_t seq)
+int im_audience_receives_from(const struct im_audience *a, const struct wk_row_channel *row,
+                              wkim_slice uid, uint64_t seq, uint64_t *first_seq)
 {
     const struct im_actor actor = {
         .is = a->is, .id = &a->id, .row = row, .known = &a->ask.known, .uid = uid
     };
-    uint64_t first = 0;
-    const int rc = im_may_from(&actor, WKIM_ACTION_READ, &first);
+    const int rc = im_may_from(&actor, WKIM_ACTION_READ, first_seq);
 
     if (rc != WKIM_OK)
         return rc;
-    return seq < first ? WKIM_EDENIED : audience_had_joined(a, row, uid, seq);
+    return seq < *first_seq ? WKIM_EDENIED : audience_had_joined(a, row, uid, seq);
+}
+
+int im_audience_receives(const struct im_audience *a, const struct wk_row_channel *row,
+                         wkim_slice uid, uint64_t seq)
+{
+    uint64_t first_seq = 0;
+
+    return im_audience_receives_from(a, row, uid, seq, &first_seq);
 }

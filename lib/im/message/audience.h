@@ -18,4 +18,7 @@ int im_audience_subscribers(const struct im_audience *a, const struct im_members
  * it is not known. */
 int im_audience_receives(const struct im_audience *a, const struct wk_row_channel *row,
                          wkim_slice uid, uint64_t seq);
+/* The same, and sets the first sequence number that uid may read, or 0. */
+int im_audience_receives_from(const struct im_audience *a, const struct wk_row_channel *row,
+                              wkim_slice uid, uint64_t seq, uint64_t *first_seq);
 #endif

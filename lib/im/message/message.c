@@ -14,10 +14,12 @@
 #include "im/command/command.h"
 #include "im/deliver/pace.h"
 #include "im/stream_requests.h"
+#include "im/level.h"
 #include "im/message/gate.h"
 #include "im/message/internal.h"
 #include "im/message/tombstone.h"
 #include "im/outbox.h"
+#include "im/remind_requests.h"
 #include "im/repeat.h"
 #include "im/skipped.h"
 #include "store/txn.h"
@@ -241,11 +243,27 @@ static uint8_t message_leader_bits(const struct im_slot *is, uint8_t bits,
     return bits;
 }
 
-static bool message_is_pushed(const struct im *im, const struct wk_record *r)
+/* Whether its recipients are told of it while they are away. */
+static bool message_calls_for_attention(const struct wk_record *r)
 {
-    return im_pending_wanted(im, IM_PENDING_PUSH) &&
-           (r->flags & (WKIM_FLAG_RED_DOT | WKIM_FLAG_SYNC_ONCE)) == WKIM_FLAG_RED_DOT &&
+    return (r->flags & (WKIM_FLAG_RED_DOT | WKIM_FLAG_SYNC_ONCE)) == WKIM_FLAG_RED_DOT &&
            r->channel_type != WKIM_CHANNEL_LIVE && r->channel_type != WKIM_CHANNEL_AGENT;
+}
+
+/* Puts the channel into the queue of reminders (remind/README), in the log entry of the message. */
+static void message_remind_later(struct im_slot *is, const struct im_channel *ch)
+{
+    const uint64_t period_ms = im_remind_period_ms(is->im->opt.unread_after_ms);
+    const uint64_t since_ms = wk_slot_shard(is->slot)->wall_ms / period_ms * period_ms;
+    struct wk_buf in = WK_BUF_INIT;
+
+    im_remind_period_encode(&in, &(struct im_remind_period){ .until_ms = since_ms + period_ms,
+                                                             .key = im_channel_key(ch),
+                                                             .since_ms = since_ms,
+                                                             .least_seq = ch->last_seq + 1 });
+    if (!in.oom)
+        im_propose_ahead(is, IM_REMIND_LATER, wk_buf_slice(&in));
+    wk_buf_fini(&in);
 }
 
 /* A stream's timeout runs from its message, so its row goes into the log just ahead; it times out
@@ -276,7 +294,7 @@ static void message_mark(struct im_slot *is, uint8_t *request, const struct im_s
     request[0] = message_leader_bits(is, h->bits, r, known);
     if (live)
         request[0] &= (uint8_t)~IM_SEND_OFFLINE;
-    const bool push = message_is_pushed(is->im, r);
+    const bool push = im_pending_wanted(is->im, IM_PENDING_PUSH) && message_calls_for_attention(r);
     const bool deferred = message_open_stream(is, r, push);
     if ((push && !deferred) != h->push)
         request[1] ^= IM_SEND_PUSH;
@@ -491,6 +509,9 @@ enum wk_call_result im_send_admit(struct im_slot *is, struct wk_call *c,
     }
     im_mentions_expect(is, r.payload);
     im_replies_expect(is, r.topic);
+    if (is->im->opt.unread_after_ms && im_level(is->im) >= WK_LEVEL_9 && !channel.command &&
+        !(h.bits & IM_SEND_LIST) && message_calls_for_attention(&r))
+        message_remind_later(is, ch);
     message_mark(is, c->in->p, &h, &r, known, live);
     im_pace_propose(is, &send);
     const struct wk_channel_key stored = { r.channel_type, r.channel_id };

@@ -239,54 +239,19 @@ static int select_find_candidates(struct selection *s, const struct im_members *
     return rc == WKIM_OK ? select_add_candidates(s, stored) : rc;
 }
 
-/* Makes the answer the payload's `content`, where every sender of notifications looks for text. */
-static int select_set_content(struct selection *s, wkim_slice text)
-{
-    struct wk_buf bytes = WK_BUF_INIT, record = WK_BUF_INIT;
-    json_t *given = wk_json_load(s->message.payload, 0, NULL);
-    json_t *payload = json_is_object(given) ? json_incref(given) : json_object();
-    struct wk_record shown = s->message;
-
-    if (json_object_set_new(payload, "type", json_integer(1)) == 0 &&
-        json_object_set_new(payload, "content", json_stringn((const char *)text.p, text.n)) == 0) {
-        wk_json_dump(&bytes, payload, 0);
-        shown.payload = wk_buf_slice(&bytes);
-    }
-    wk_record_encode(&record, &shown);
-    record.oom |= bytes.oom;
-    json_decref(given);
-    json_decref(payload);
-    wk_buf_fini(&bytes);
-    wk_buf_fini(&s->record);
-    s->record = record;
-    return record.oom ? WKIM_ENOMEM : wk_record_decode(&s->message, wk_buf_slice(&s->record));
-}
-
-static int select_show_answer(struct selection *s)
-{
-    struct wk_buf text = WK_BUF_INIT;
-
-    if (!(s->message.setting & WKIM_SETTING_STREAM))
-        return WKIM_OK;
-    int rc = im_events_preview(s->is, &s->message, &text);
-    if (rc == WKIM_OK && text.n)
-        rc = select_set_content(s, wk_buf_slice(&text));
-    wk_buf_fini(&text);
-    return rc;
-}
-
 static void select_read_candidates(struct im_slot *is, struct wk_call *c)
 {
     struct selection *s = c->mark;
     const struct im_push_select *r = &s->request;
     int rc = im_push_optional(wk_channel_get(s->store, c->slot, &r->key, &s->channel));
-    (void)is;
 
     if (rc == WKIM_OK)
         rc = wk_message_get(s->store, c->slot, &r->key, r->seq, &s->record);
     if (rc == WKIM_OK)
         rc = select_find_candidates(s, NULL);
-    c->code = im_push_optional(rc == WKIM_OK ? select_show_answer(s) : rc);
+    if (rc == WKIM_OK)
+        rc = im_events_show_answer(is, &s->record, &s->message);
+    c->code = im_push_optional(rc);
 }
 
 static void select_read_narrowed(struct im_slot *is, struct wk_call *c)

@@ -1,0 +1,26 @@
+/* The commands of reminders.  Few values, so that they meet each other's rows. */
+#include "commands.h"
+#include "im/remind_requests.h"
+
+#define GROUP ((struct wk_channel_key){ WKIM_CHANNEL_GROUP, WK_LIT("g0") })
+
+void commands_remind_period(struct commands *c, struct wk_buf *out)
+{
+    struct im_remind_period period = { .key = GROUP };
+
+    period.since_ms = commands_roll(c, 3);
+    period.until_ms = period.since_ms + 1;
+    period.least_seq = commands_roll(c, 40);
+    im_remind_period_encode(out, &period);
+}
+
+void commands_remind_put(struct commands *c, struct wk_buf *out)
+{
+    const uint64_t seq = commands_roll(c, 3);
+    const struct im_reminder reminder = {
+        .key = GROUP, .uid = WK_LIT("u0"), .unread = 1, .seqs = { .n = 1, .array = &seq }
+    };
+
+    im_remind_put_encode(out, &(struct im_remind_put){ .previous_seq = commands_roll(c, 3) });
+    im_reminder_encode(out, &reminder);
+}

@@ -1,7 +1,10 @@
-/* An attachment never changes, so its id and size tell whether a folder has it.  A file is written
- * under another name and then renamed, after its type, because the target may be the folder of a
- * running node.  The volume is synced once, at the end.  A crash before that can leave files that
- * are too short, which the next run replaces. */
+/* An attachment never changes, so of two digests for one id, the older is right.  The copier never
+ * gives an id to bytes that differ from it.  Damage therefore does not spread: a bad copy in the
+ * target or the previous backup is fetched again, and a bad source displaces no good copy.
+ *
+ * A file is written under another name and then renamed, after its label, because the target may be
+ * the folder of a running node.  The volume is synced once, at the end.  A crash before that can
+ * leave incomplete files, which the next run replaces. */
 #include "backup/files.h"
 
 #include <errno.h>
@@ -12,18 +15,21 @@
 #include <unistd.h>
 
 #include "backup/file.h"
+#include "backup/label.h"
 #include "base/clock.h"
 #include "base/folder.h"
 #include "base/mem.h"
 #include "base/sized.h"
 
 #define PAGE_BYTES (64u << 10)
+#define VISIT_BYTES (16u << 20) /* A page also ends when `visit` has read so much. */
 #define CHUNK_BYTES (1u << 20)
-#define TYPE_ENDING ".type"
-#define NAME_BYTES (IM_FILE_ID_BYTES + sizeof(TYPE_ENDING))
+#define NAME_BYTES (IM_FILE_ID_BYTES + sizeof(WK_LABEL_ENDING))
+#define ROUND_FILE "links.round" /* It counts the backups that have each linked the one before. */
 #define FILE_MODE 0660
 #define FOLDER_MODE 0770
 #define DELETED 1 /* The source has lost the file since it was listed. */
+#define DAMAGED 2 /* Its bytes do not match the digest. */
 
 static int files_fail(wkim_error *err, const char *root, const char *name)
 {
@@ -119,8 +125,11 @@ static int files_source_step(struct wk_files_source *s, struct wk_buf *out, wkim
     if (is_file ? fstatat(dirfd(dir), part, &st, AT_SYMLINK_NOFOLLOW) != 0
                 : !files_source_enter(s, dirfd(dir), part, 0))
         return errno == ENOENT ? WKIM_OK : files_fail(err, s->root, s->id);
-    if (is_file && S_ISREG(st.st_mode))
-        wk_buf_printf(out, "%s %" PRIu64 "\n", s->id, (uint64_t)st.st_size);
+    if (!is_file || !S_ISREG(st.st_mode))
+        return WKIM_OK;
+    wk_buf_printf(out, "%s %" PRIu64 "\n", s->id, (uint64_t)st.st_size);
+    if (s->visit)
+        s->visited_bytes += s->visit(s->user, s->id);
     return WKIM_OK;
 }
 
@@ -130,7 +139,9 @@ static int files_source_list(struct wk_files_source *s, struct wk_buf *out, wkim
 
     if (rc == WKIM_OK && !s->depth && !s->is_listed && !files_source_enter(s, AT_FDCWD, s->root, 0))
         rc = files_fail(err, s->root, "");
-    while (rc == WKIM_OK && s->depth && out->n < PAGE_BYTES && !out->oom)
+    s->visited_bytes = 0;
+    while (rc == WKIM_OK && s->depth && out->n < PAGE_BYTES && !out->oom &&
+           s->visited_bytes < VISIT_BYTES)
         rc = files_source_step(s, out, err);
     return rc;
 }
@@ -139,7 +150,8 @@ static int files_source_read(const struct wk_files_source *s, const char *name, 
                              struct wk_buf *out, wkim_error *err)
 {
     const size_t n = strlen(name);
-    const bool is_type = n > IM_FILE_ID_BYTES && strcmp(name + IM_FILE_ID_BYTES, TYPE_ENDING) == 0;
+    const bool is_type =
+        n > IM_FILE_ID_BYTES && strcmp(name + IM_FILE_ID_BYTES, WK_LABEL_ENDING) == 0;
     uint8_t block[65536];
     char path[PATH_MAX];
 
@@ -262,8 +274,18 @@ struct copy {
     bool is_new;      /* This run has made the target, so that has nothing yet. */
     bool gives_away;  /* Root restores for the server's user, who is `owner`. */
     struct stat owner;
-    char draft[48];                 /* A node deletes leftovers with such a name. */
-    char parent[IM_FILE_RANDOM_AT]; /* This folder is known to exist. */
+    struct wk_share share;           /* These files of the previous backup are read again. */
+    char draft[48], label_draft[56]; /* A node deletes leftovers with such names. */
+    char parent[IM_FILE_RANDOM_AT];  /* This folder is known to exist. */
+};
+
+/* The file that is being copied. */
+struct attachment {
+    const char *id;
+    uint64_t bytes; /* The source has listed this size. */
+    char label_name[NAME_BYTES];
+    struct wk_label label; /* The target gets this one. */
+    struct wk_label had;   /* The target has this one. */
 };
 
 static int files_copy_fail(const struct copy *c, const char *name)
@@ -319,72 +341,215 @@ static int files_copy_write(const struct copy *c, int fd, const char *name, wkim
     return rc;
 }
 
-/* Fetches at least so many bytes.  Returns WKIM_OK, DELETED or an error. */
-static int files_copy_fetch(struct copy *c, const char *name, uint64_t bytes)
+static int files_copy_create(const struct copy *c, const char *name)
 {
-    const int fd = openat(c->to, c->draft, O_WRONLY | O_CREAT | O_EXCL | O_CLOEXEC, FILE_MODE);
-    wkim_slice chunk = WK_LIT("");
-    int rc = WKIM_OK;
+    return openat(c->to, name, O_WRONLY | O_CREAT | O_EXCL | O_CLOEXEC, FILE_MODE);
+}
 
-    if (fd < 0)
-        return files_copy_fail(c, c->draft);
-    for (uint64_t at = 0; rc == WKIM_OK && at < bytes; at += chunk.n) {
-        rc = files_reader_fetch(&c->reader, name, at, &chunk);
+/* Fetches the bytes into the draft.  Returns WKIM_OK, DELETED or an error. */
+static int files_copy_fetch(struct copy *c, const struct attachment *a, struct wk_digest *digest)
+{
+    const int fd = files_copy_create(c, c->draft);
+    struct wk_hasher hasher = {};
+    wkim_slice chunk = WK_LIT("");
+    int rc = fd < 0 ? files_copy_fail(c, c->draft) : WKIM_OK;
+
+    for (uint64_t at = 0; rc == WKIM_OK && at < a->bytes; at += chunk.n) {
+        rc = files_reader_fetch(&c->reader, a->id, at, &chunk);
         if (rc == WKIM_OK)
-            rc = chunk.n ? files_copy_write(c, fd, name, chunk) : DELETED;
+            rc = chunk.n ? files_copy_write(c, fd, a->id, chunk) : DELETED;
+        if (rc == WKIM_OK && !wk_hasher_add(&hasher, chunk))
+            rc = wk_fail(c->reader.err, WKIM_ENOMEM, "no memory for a digest");
     }
-    if (close(fd) != 0 && rc == WKIM_OK)
-        rc = files_copy_fail(c, name);
-    if (rc == WKIM_OK &&
-        (!files_copy_give_away(c, c->draft) || renameat(c->to, c->draft, c->to, name)))
-        rc = files_copy_fail(c, name);
-    if (rc != WKIM_OK)
-        (void)unlinkat(c->to, c->draft, 0);
+    *digest = wk_hasher_end(&hasher);
+    if (fd >= 0 && close(fd) != 0 && rc == WKIM_OK)
+        rc = files_copy_fail(c, a->id);
+    if (rc == WKIM_OK && !files_copy_give_away(c, c->draft))
+        rc = files_copy_fail(c, a->id);
     return rc;
 }
 
-/* Returns -1 unless it is a regular file. */
-static int64_t files_copy_size(int folder, const char *name)
+/* A file that an operator has put into a folder may have no label. */
+static int files_copy_put_label(const struct copy *c, const struct attachment *a)
+{
+    const wkim_slice text = wk_slice(a->label.text, a->label.n);
+
+    if (!text.n || wk_slice_eq(text, wk_slice(a->had.text, a->had.n)))
+        return WKIM_OK;
+    const int fd = files_copy_create(c, c->label_draft);
+
+    if (fd < 0)
+        return files_copy_fail(c, c->label_draft);
+    int rc = files_copy_write(c, fd, a->label_name, text);
+
+    if (close(fd) != 0 && rc == WKIM_OK)
+        rc = files_copy_fail(c, a->label_name);
+    if (rc == WKIM_OK && (!files_copy_give_away(c, c->label_draft) ||
+                          renameat(c->to, c->label_draft, c->to, a->label_name) != 0))
+        rc = files_copy_fail(c, a->label_name);
+    if (rc != WKIM_OK)
+        (void)unlinkat(c->to, c->label_draft, 0);
+    return rc;
+}
+
+static bool files_copy_stat(int folder, const char *id, struct stat *st)
+{
+    return folder >= 0 && fstatat(folder, id, st, AT_SYMLINK_NOFOLLOW) == 0 && S_ISREG(st->st_mode);
+}
+
+/* A copy that cannot be read is as bad as one that differs. */
+static bool files_copy_matches(int folder, const char *id, struct wk_digest expected)
+{
+    struct wk_digest found;
+
+    return folder >= 0 && wk_digest_of(folder, id, &found) == 0 && wk_digest_eq(found, expected);
+}
+
+/* Links the file and its label as the previous backup has them, without asking the source. */
+static bool files_copy_link_both(struct copy *c, const struct attachment *a)
 {
     struct stat st;
 
-    return folder >= 0 && fstatat(folder, name, &st, AT_SYMLINK_NOFOLLOW) == 0 &&
-                   S_ISREG(st.st_mode)
-               ? st.st_size
-               : -1;
+    if (a->label.kind != WK_LABEL_DIGEST || !files_copy_stat(c->previous, a->id, &st))
+        return false;
+    if (wk_share_takes(&c->share, a->id, &st, &a->label) &&
+        !files_copy_matches(c->previous, a->id, a->label.digest))
+        return false;
+    return linkat(c->previous, a->label_name, c->to, a->label_name, 0) == 0 &&
+           linkat(c->previous, a->id, c->to, a->id, 0) == 0;
 }
 
-static bool files_copy_link(const struct copy *c, const char *name)
+/* Takes the label with the oldest digest.  A saved source is older than its target, and a live one
+ * is newer.  a->label is that of the previous backup. */
+static int files_copy_choose_label(struct copy *c, struct attachment *a)
 {
-    return linkat(c->previous, name, c->to, name, 0) == 0;
+    const bool is_saved = c->reader.source.is_saved;
+    struct wk_label offered;
+    wkim_slice text;
+
+    if (a->had.kind == WK_LABEL_DIGEST)
+        a->label = a->had;
+    if (a->label.kind == WK_LABEL_DIGEST && !is_saved)
+        return WKIM_OK;
+    const int rc = files_reader_fetch(&c->reader, a->label_name, 0, &text);
+
+    if (rc != WKIM_OK)
+        return rc;
+    wk_label_parse(&offered, text);
+    if (offered.kind == WK_LABEL_DIGEST || a->label.kind != WK_LABEL_DIGEST)
+        a->label = offered;
+    return WKIM_OK;
 }
 
+static bool files_copy_is_there(const struct copy *c, const struct attachment *a)
+{
+    struct stat st;
+
+    if (c->is_new || !files_copy_stat(c->to, a->id, &st))
+        return false;
+    if (a->label.kind == WK_LABEL_DIGEST)
+        return files_copy_matches(c->to, a->id, a->label.digest);
+    return (uint64_t)st.st_size >= a->bytes;
+}
+
+/* Puts a link to the previous backup's file in the place of the draft, if that has these bytes.
+ * This serves the backups that have no digests. */
+static bool files_copy_link_equal(const struct copy *c, const char *id, struct wk_digest digest)
+{
+    return files_copy_matches(c->previous, id, digest) &&
+           linkat(c->previous, id, c->to, c->label_draft, 0) == 0 &&
+           renameat(c->to, c->label_draft, c->to, c->draft) == 0;
+}
+
+/* Returns WKIM_OK, DELETED, DAMAGED or an error. */
+static int files_copy_anew(struct copy *c, struct attachment *a)
+{
+    struct wk_digest fetched;
+    int rc = files_copy_fetch(c, a, &fetched);
+
+    if (a->label.kind < WK_LABEL_DIGEST && !c->reader.source.is_saved)
+        wk_label_set_digest(&a->label, fetched);
+    const struct wk_digest right = a->label.kind == WK_LABEL_DIGEST ? a->label.digest : fetched;
+    const bool is_linked = rc == WKIM_OK && files_copy_link_equal(c, a->id, right);
+
+    if (rc == WKIM_OK && !is_linked && !wk_digest_eq(fetched, right))
+        rc = DAMAGED;
+    if (rc == WKIM_OK)
+        rc = files_copy_put_label(c, a);
+    if (rc == WKIM_OK && renameat(c->to, c->draft, c->to, a->id) != 0)
+        rc = files_copy_fail(c, a->id);
+    /* A rename between two links of one file leaves both. */
+    if (rc != WKIM_OK || is_linked)
+        (void)unlinkat(c->to, c->draft, 0);
+    c->out->copied += rc == WKIM_OK && !is_linked;
+    return rc;
+}
+
+/* A digest of fewer bytes than the source has may have been taken of a file that was cut off. */
+static void files_copy_read_label(int folder, const struct attachment *a, struct wk_label *out)
+{
+    (void)wk_label_read(folder, a->id, out);
+    if (out->kind == WK_LABEL_DIGEST && out->digest.bytes < a->bytes)
+        *out = (struct wk_label){};
+}
+
+static int files_copy_attachment(struct copy *c, struct attachment *a)
+{
+    int rc = files_copy_make_parents(c, a->id);
+
+    if (rc != WKIM_OK)
+        return rc;
+    if (c->previous >= 0)
+        files_copy_read_label(c->previous, a, &a->label);
+    if (files_copy_link_both(c, a))
+        return WKIM_OK;
+    if (!c->is_new || c->previous >= 0)
+        files_copy_read_label(c->to, a, &a->had);
+    rc = files_copy_choose_label(c, a);
+    if (rc != WKIM_OK)
+        return rc;
+    return files_copy_is_there(c, a) ? files_copy_put_label(c, a) : files_copy_anew(c, a);
+}
+
+static void files_copy_tell_damaged(const struct copy *c, const char *id)
+{
+    c->out->damaged++;
+    if (c->reader.o->damaged)
+        c->reader.o->damaged(c->reader.o->user, id);
+}
+
+/* A damaged label says nothing about the bytes.  So they are copied with it, and named too. */
 static int files_copy_one(void *user, const char *id, uint64_t bytes)
 {
     struct copy *c = user;
-    const int had = c->is_new ? -1 : c->to;
-    const bool links = files_copy_size(c->previous, id) == (int64_t)bytes;
-    char type[NAME_BYTES];
-    int rc = c->to < 0 ? WKIM_OK : files_copy_make_parents(c, id);
+    struct attachment a = { .id = id, .bytes = bytes };
 
-    (void)snprintf(type, sizeof(type), "%s" TYPE_ENDING, id);
-    if (rc == WKIM_OK && c->to >= 0 && files_copy_size(had, type) <= 0 &&
-        !(links && files_copy_link(c, type)))
-        rc = files_copy_fetch(c, type, 1);
-    if (rc == DELETED) /* A file that an operator has put there may lack its type. */
-        rc = WKIM_OK;
-    if (rc == WKIM_OK && c->to >= 0 && files_copy_size(had, id) < (int64_t)bytes &&
-        !(links && files_copy_link(c, id))) {
-        rc = files_copy_fetch(c, id, bytes);
-        c->out->copied += rc == WKIM_OK;
+    (void)snprintf(a.label_name, sizeof(a.label_name), "%s" WK_LABEL_ENDING, id);
+    const int rc = c->to < 0 ? WKIM_OK : files_copy_attachment(c, &a);
+
+    if (rc == DAMAGED || (rc == WKIM_OK && a.label.kind == WK_LABEL_DAMAGED)) {
+        files_copy_tell_damaged(c, id);
+    } else if (rc == WKIM_OK) {
+        c->out->files++;
+        c->out->bytes += a.label.kind == WK_LABEL_DIGEST ? a.label.digest.bytes : bytes;
     }
-    if (rc == DELETED) {
-        (void)unlinkat(c->to, type, 0);
-        return WKIM_OK;
-    }
-    c->out->files += rc == WKIM_OK;
-    c->out->bytes += rc == WKIM_OK ? bytes : 0;
-    return rc;
+    return rc < 0 ? rc : WKIM_OK;
+}
+
+/* The round is counted and not taken from the date, so that any schedule reaches every file. */
+static int files_copy_count_round(struct copy *c)
+{
+    const wkim_backup_copy_options *o = c->reader.o;
+    struct wk_buf before = WK_BUF_INIT;
+    char text[24];
+
+    (void)wk_folder_get(o->previous, ROUND_FILE, &before);
+    wk_buf_u8(&before, 0);
+    c->share.round = 1 + (before.oom ? 0 : strtoull((const char *)before.p, NULL, 10));
+    wk_buf_fini(&before);
+    (void)snprintf(text, sizeof(text), "%" PRIu64 "\n", c->share.round);
+    return wk_folder_put(o->to, ROUND_FILE, wk_str(text)) ? WKIM_OK
+                                                          : files_copy_fail(c, ROUND_FILE);
 }
 
 static int files_copy_open(struct copy *c)
@@ -404,7 +569,10 @@ static int files_copy_open(struct copy *c)
     if (wk_random_bytes(&random, sizeof(random)) != WKIM_OK)
         return wk_fail(c->reader.err, WKIM_EIO, "no random numbers to copy attachments");
     (void)snprintf(c->draft, sizeof(c->draft), "meta/upload-copy-%016" PRIx64, random);
-    return files_copy_make_folder(c, "meta");
+    (void)snprintf(c->label_draft, sizeof(c->label_draft), "%s" WK_LABEL_ENDING, c->draft);
+    const int rc = files_copy_make_folder(c, "meta");
+
+    return rc == WKIM_OK && c->previous >= 0 ? files_copy_count_round(c) : rc;
 }
 
 static int files_copy_all(const wkim_backup_copy_options *o, bool is_saved, wkim_backup_files *out,
@@ -439,6 +607,38 @@ int wk_files_copy(const wkim_backup_copy_options *o, wkim_backup_files *out, wki
 int wk_files_copy_back(const wkim_backup_copy_options *o, wkim_backup_files *out, wkim_error *err)
 {
     return files_copy_all(o, true, out, err);
+}
+
+static int files_check_one(void *user, const char *id, uint64_t bytes)
+{
+    struct copy *c = user;
+    char path[PATH_MAX];
+    const int rc = wk_backup_path(path, c->reader.o->from, id, c->reader.err);
+    const int error = rc == WKIM_OK ? wk_label_verify(AT_FDCWD, path) : 0;
+
+    errno = error;
+    if (error == EBADMSG || error == EIO)
+        files_copy_tell_damaged(c, id);
+    else if (error)
+        return files_fail(c->reader.err, c->reader.o->from, id);
+    c->out->files += !error;
+    c->out->bytes += error ? 0 : bytes;
+    return rc;
+}
+
+int wk_files_check(const wkim_backup_copy_options *o, wkim_backup_files *out, wkim_error *err)
+{
+    struct copy c = { .reader = { .o = o, .err = err }, .out = out };
+
+    return wk_files_each(o->from, files_check_one, &c, err);
+}
+
+bool wk_files_has_intact(const char *from, const char *id)
+{
+    char path[PATH_MAX];
+
+    return wk_backup_path(path, from, id, &(wkim_error){}) == WKIM_OK &&
+           wk_label_verify(AT_FDCWD, path) == 0;
 }
 
 int wkim_backup_copy_files(const wkim_backup_copy_options *options, wkim_backup_files *out)

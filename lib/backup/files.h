@@ -10,10 +10,14 @@
 #define WK_BACKUP_FILES "files" /* The attachments of a backup are in this subfolder. */
 #define WK_FILES_DEPTH 3        /* An id has so many parts. */
 
-/* Reads one folder once.  Set the first two members, and leave the rest zero. */
+/* Reads one folder once.  Set the members up to `user`, and leave the rest zero. */
 struct wk_files_source {
     const char *root;
     bool is_saved; /* It is part of a backup or bundle, which may have lost its empty meta/. */
+    /* If set, this sees each file as it is listed, and returns how many bytes it has read. */
+    uint64_t (*visit)(void *user, const char *id);
+    void *user;
+    uint64_t visited_bytes;
     DIR *open[WK_FILES_DEPTH];
     int depth; /* So many are open. */
     bool is_listed;
@@ -35,6 +39,10 @@ int wk_files_each(const char *from, wk_files_each_fn each, void *user, wkim_erro
 int wk_files_copy(const wkim_backup_copy_options *o, wkim_backup_files *out, wkim_error *err);
 /* The same from a folder that `is_saved`. */
 int wk_files_copy_back(const wkim_backup_copy_options *o, wkim_backup_files *out, wkim_error *err);
+/* Reads all files of the saved folder o->from, and counts them as a copy would. */
+int wk_files_check(const wkim_backup_copy_options *o, wkim_backup_files *out, wkim_error *err);
+/* Whether the saved folder has the file, and no digest speaks against it.  It reads the file. */
+bool wk_files_has_intact(const char *from, const char *id);
 /* Says where a configuration keeps attachments.  cfg may be NULL. */
 enum wkim_left_out wk_files_place(const wkim_config *cfg);
 /* Returns the absolute path of files.dir, for wk_free, or NULL without memory. */

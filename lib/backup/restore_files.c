@@ -121,6 +121,8 @@ int wk_restore_files_copy(struct wk_restore_files *f, wkim_error *err)
         return WKIM_OK;
     const wkim_backup_copy_options how = { .from = f->from,
                                            .to = f->to,
+                                           .user = f->o->user,
+                                           .damaged = f->o->damaged,
                                            .reserve = (uint64_t)wkim_config_int(
                                                f->o->config, "storage.reserve") };
     const int rc = wk_backup_folder_make(f->to, err);
@@ -132,9 +134,14 @@ int wk_restore_files_end(struct wk_restore_files *f, int rc, wkim_error *err)
 {
     wk_free(f->to);
     f->to = NULL;
-    if (rc != WKIM_OK || !f->o || !f->o->files)
+    if (rc != WKIM_OK || !f->o || (!f->o->files && !f->o->damaged))
         return rc;
+    const wkim_backup_copy_options how = { .from = f->from,
+                                           .user = f->o->user,
+                                           .damaged = f->o->damaged };
+
     if (*f->from && !f->o->node && !f->o->data_dir && !f->o->no_files)
-        rc = wk_files_copy_back(&(wkim_backup_copy_options){ .from = f->from }, &f->result, err);
-    return rc == WKIM_OK ? WK_SIZED_OUT(f->o->files, &f->result, "wkim_backup_files") : rc;
+        rc = (f->o->quick ? wk_files_copy_back : wk_files_check)(&how, &f->result, err);
+    return rc == WKIM_OK && f->o->files ? WK_SIZED_OUT(f->o->files, &f->result, "wkim_backup_files")
+                                        : rc;
 }

@@ -18,6 +18,7 @@
 #include "node/backlog.h"
 #include "node/clock.h"
 #include "node/eraser.h"
+#include "node/files/check.h"
 #include "node/files/deleter.h"
 #include "node/files/dir.h"
 #include "node/hook.h"
@@ -147,6 +148,7 @@ static void stop_leave(const struct stop *s, bool takes_calls)
     n->stop_began_ms = s->began_ms;
     n->stop_timeout_ms = s->timeout_ms;
     wk_eraser_stop(n->eraser);
+    wk_file_check_stop(n);
     wk_file_dir_stop(n);
     wk_file_deleter_stop(n->file_deleter);
     wk_scrub_stop(n);

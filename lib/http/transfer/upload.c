@@ -5,9 +5,9 @@
 #include <errno.h>
 #include <fcntl.h>
 #include <sys/socket.h>
-#include <unistd.h>
 
 #include "http/answer.h"
+#include "node/files/check.h"
 
 /* After so many bytes, the free space is checked again, since messages and other nodes also take
  * some.  Their writeback is begun too, or a sync of the log could wait behind a whole file. */
@@ -42,14 +42,8 @@ static void upload_write(struct wk_transfer *t, wkim_slice bytes)
     WK_ASSERT(bytes.n <= t->left);
     t->left -= bytes.n;
     t->moved += bytes.n;
-    for (size_t done = 0; !t->error && done < bytes.n;) {
-        const ssize_t n = write(t->draft.fd, bytes.p + done, bytes.n - done);
-
-        if (n < 0)
-            t->error = errno;
-        else
-            done += (size_t)n;
-    }
+    if (!t->error)
+        t->error = wk_layout_append(&t->draft, bytes);
     if (t->error || t->moved - checked < CHECK_BYTES)
         return;
     (void)sync_file_range(t->draft.fd, (off_t)checked, (off_t)CHECK_BYTES, SYNC_FILE_RANGE_WRITE);
@@ -78,6 +72,8 @@ static void upload_receive(struct wk_transfer *t)
     }
     if (!t->left && !t->error)
         t->error = wk_layout_commit(wk_file_dir_writer(t->dir), &t->draft, &t->grant);
+    if (!t->left && !t->error)
+        wk_file_check_arrived(wk_req_node(t->req), t->grant.id);
     if (!upload_goes_on(t))
         wk_transfer_close(t);
 }
@@ -135,5 +131,6 @@ void wk_upload_begin(struct wk_transfer *t)
 {
     WK_ASSERT(t->req->head.length > 0);
     t->left = t->req->head.length;
+    t->grant.with_digest = wk_file_digests_are_on(wk_req_node(t->req));
     wk_transfer_work(t, upload_open, upload_on_opened);
 }

@@ -37,25 +37,35 @@ static int files_find(const wkim_export_options *opt, char root[PATH_MAX], bool 
     return rc;
 }
 
+static void files_tell(const wkim_export_options *opt, const char *text)
+{
+    if (opt->left_out)
+        opt->left_out(opt->user, text, "{}");
+}
+
+static void files_tell_damaged(void *user, const char *id)
+{
+    char text[200];
+
+    (void)snprintf(text, sizeof(text), "warning: the attachment %s is damaged", id);
+    files_tell(user, text);
+}
+
 static int files_save(const wkim_export_options *opt, const char *root, wkim_backup_files *out,
                       wkim_error *err)
 {
     char to[PATH_MAX];
-    const wkim_backup_copy_options how = { .from = root, .to = opt->dir ? to : NULL };
+    const wkim_backup_copy_options how = {
+        .from = root, .to = opt->dir ? to : NULL, .user = (void *)opt, .damaged = files_tell_damaged
+    };
     int rc = opt->dir ? wk_backup_path(to, opt->dir, WK_BUNDLE_ATTACHMENTS, err) : WKIM_OK;
 
     if (rc != WKIM_OK)
         return rc;
     rc = wk_files_copy(&how, out, err);
-    if (opt->dir && (rc != WKIM_OK || !out->files))
+    if (opt->dir && (rc != WKIM_OK || !(out->files + out->damaged)))
         (void)wk_folder_remove(to);
     return rc;
-}
-
-static void files_tell(const wkim_export_options *opt, const char *text)
-{
-    if (opt->left_out)
-        opt->left_out(opt->user, text, "{}");
 }
 
 int export_files(const wkim_export_options *opt, bool has_records, wkim_import_counts *counts,
@@ -81,8 +91,12 @@ int export_files(const wkim_export_options *opt, bool has_records, wkim_import_c
         return rc;
     const int is_there = opt->no_files ? 0 : wk_files_are_in(root, err);
 
-    if (is_there)
-        return is_there < 0 ? is_there : files_save(opt, root, out, err);
+    if (is_there) {
+        const int saved = is_there < 0 ? is_there : files_save(opt, root, out, err);
+
+        counts->left_out += out->damaged;
+        return saved;
+    }
     if (!is_used && !opt->no_files)
         return WKIM_OK;
     out->left_out = WKIM_LEFT_OUT_FOLDER;

@@ -16,6 +16,7 @@
 #include "im/profile.h"
 #include "node/charged.h"
 #include "node/file_links.h"
+#include "node/files/check.h"
 #include "node/files/url.h"
 #include "node/people.h"
 
@@ -185,6 +186,8 @@ static void file_fill_upload(struct wk_api_call *a, struct wkim_reply *r)
         file_fill(a, r);
         return;
     }
+    if (a->call.op == IM_FILE_ADD)
+        wk_file_check_await(a->node, u.id, a->call.slot, u.bytes);
     rows.oom = !wk_file_signing_init(&s, a->node);
     if (!rows.oom) {
         wk_sigv4_put(&s.url, &s.s3, u.id, u.bytes, u.content_type);

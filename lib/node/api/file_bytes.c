@@ -7,6 +7,7 @@
 
 #include "base/sized.h"
 #include "im/channel/file_records.h"
+#include "node/files/check.h"
 
 static int bytes_ready(const wkim_node *n)
 {
@@ -34,19 +35,6 @@ static int bytes_await(wkim_queue *q, int rc, char *id)
     return rc;
 }
 
-static int bytes_write_all(int fd, const uint8_t *data, uint64_t n)
-{
-    for (uint64_t done = 0; done < n;) {
-        const ssize_t written = write(fd, data + done, (size_t)(n - done));
-
-        if (written < 0 && errno != EINTR)
-            return errno;
-        if (written > 0)
-            done += (uint64_t)written;
-    }
-    return 0;
-}
-
 /* Returns 0 or an errno. */
 static int bytes_put(struct wk_file_dir *dir, const struct wk_file_grant *g, const void *data,
                      uint64_t n)
@@ -59,7 +47,7 @@ static int bytes_put(struct wk_file_dir *dir, const struct wk_file_grant *g, con
         return error;
     error = wk_layout_draft(writer, &draft);
     if (!error)
-        error = bytes_write_all(draft.fd, data, n);
+        error = wk_layout_append(&draft, wk_slice(data, (size_t)n));
     if (!error)
         error = wk_layout_commit(writer, &draft, g);
     wk_layout_discard(writer->root, &draft);
@@ -82,7 +70,8 @@ int wkim_file_store(wkim_node *n, const wkim_upload *upload, const void *data, c
     if (rc != WKIM_OK)
         return rc;
     struct wk_file_grant g = { .type = u.content_type,
-                               .signed_s = wk_clock_wall_ms(n->clock) / 1000 };
+                               .signed_s = wk_clock_wall_ms(n->clock) / 1000,
+                               .with_digest = wk_file_digests_are_on(n) };
 
     rc = bytes_await(q, wk_file_admit_store(n, &u, q), g.id);
     if (rc != WKIM_OK)
@@ -90,6 +79,7 @@ int wkim_file_store(wkim_node *n, const wkim_upload *upload, const void *data, c
     const int error = bytes_put(n->file_dir, &g, data, u.bytes);
 
     if (!error) {
+        wk_file_check_arrived(n, g.id);
         memcpy(file_id, g.id, WKIM_FILE_ID_BYTES);
         return WKIM_OK;
     }

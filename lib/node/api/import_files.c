@@ -20,6 +20,7 @@
 #include "im/channel/file_links.h"
 #include "node/api/target.h"
 #include "node/files/bucket.h"
+#include "node/files/check.h"
 #include "node/files/dir.h"
 
 /* These references must not pull libcurl into a program that has no service. */
@@ -99,7 +100,7 @@ static int files_folder_has(struct importing *i, const struct wk_file_grant *g)
     return error == EEXIST ? 1 : files_fail(i, error);
 }
 
-static int files_copy(int from, int to, uint64_t bytes)
+static int files_copy(int from, struct wk_file_draft *to, uint64_t bytes)
 {
     uint8_t block[65536];
 
@@ -108,9 +109,10 @@ static int files_copy(int from, int to, uint64_t bytes)
 
         if (n <= 0)
             return n < 0 ? errno : EIO;
-        errno = ENOSPC; /* of a short write */
-        if (write(to, block, (size_t)n) != n)
-            return errno;
+        const int error = wk_layout_append(to, wk_slice(block, (size_t)n));
+
+        if (error)
+            return error;
         at += (uint64_t)n;
     }
     return 0;
@@ -128,7 +130,7 @@ static int files_folder_put(struct importing *i, const struct wk_file_grant *g, 
         return files_fail(i, error);
     error = wk_layout_draft(writer, &draft);
     if (!error)
-        error = files_copy(fd, draft.fd, bytes);
+        error = files_copy(fd, &draft, bytes);
     if (!error)
         error = wk_layout_commit(writer, &draft, g);
     wk_layout_discard(writer->root, &draft);
@@ -238,6 +240,17 @@ struct exported {
     char root[PATH_MAX];
 };
 
+static void files_tell_damaged(void *user, const char *id)
+{
+    struct importing *i = user;
+    char text[200];
+
+    (void)snprintf(text, sizeof(text), "the bundle's attachment %s is damaged", id);
+    i->counts.left_out++;
+    if (i->opt->left_out)
+        i->opt->left_out(i->opt->user, text, "{}");
+}
+
 static int files_upload_exported(void *user, const char *id, uint64_t bytes)
 {
     struct exported *e = user;
@@ -252,7 +265,9 @@ static int files_upload_exported(void *user, const char *id, uint64_t bytes)
     g.type = wk_str(*file.type ? file.type : "application/octet-stream");
     int rc = bytes ? files_bucket_call(e->i, &g, -1, 0) : 1;
 
-    if (rc == 0)
+    if (rc == 0 && !wk_files_has_intact(e->root, id))
+        files_tell_damaged(e->i, id);
+    else if (rc == 0)
         rc = files_bucket_call(e->i, &g, file.fd, bytes);
     close(file.fd);
     return rc < 0 ? rc : WKIM_OK;
@@ -262,10 +277,13 @@ int import_attachments(struct importing *i, const char *dir, wkim_error *err)
 {
     struct exported e = { .i = i };
     int rc = wk_backup_path(e.root, dir, WK_BUNDLE_ATTACHMENTS, err);
-    const int has = rc == WKIM_OK && i->node && !i->dry_run ? wk_folder_has(e.root) : 0;
+    const int has = rc == WKIM_OK && i->node ? wk_folder_has(e.root) : 0;
+    wkim_backup_copy_options how = { .from = e.root, .user = i, .damaged = files_tell_damaged };
 
     if (has <= 0)
         return has ? wk_backup_errno(err, e.root) : rc;
+    if (i->dry_run)
+        return wk_files_check(&how, &(wkim_backup_files){ 0 }, err);
     if (!wk_files_place(i->node->cfg))
         return 1;
     rc = import_files_begin(i, err);
@@ -273,11 +291,8 @@ int import_attachments(struct importing *i, const char *dir, wkim_error *err)
         rc = wk_files_each(e.root, files_upload_exported, &e, &i->file_error);
         return rc == WKIM_OK ? rc : wk_fail(err, rc, "%s", i->file_error.text);
     }
-    const wkim_backup_copy_options how = { .from = e.root,
-                                           .to = wk_file_dir_path(i->node),
-                                           .reserve = (uint64_t)wkim_config_int(
-                                               i->node->cfg, "storage.reserve") };
-
+    how.to = wk_file_dir_path(i->node);
+    how.reserve = (uint64_t)wkim_config_int(i->node->cfg, "storage.reserve");
     return rc == WKIM_OK ? wk_files_copy_back(&how, &(wkim_backup_files){ 0 }, err) : rc;
 }
 
@@ -367,6 +382,7 @@ int import_moved_file(struct importing *i, const struct wk_item *item, uint64_t 
     if (why)
         return import_leave_out(i, item, why);
     memcpy(g.id, item->file_id.p, IM_FILE_ID_BYTES);
+    g.with_digest = wk_file_digests_are_on(i->target);
     if (i->node && !i->fresh)
         rc = i->bucket ? files_bucket_call(i, &g, -1, 0) : files_folder_has(i, &g);
     if (rc != 0)

@@ -124,6 +124,7 @@ int wk_layout_create(const char *root)
 
 static void layout_name_draft(struct wk_file_writer *w, struct wk_file_draft *out)
 {
+    out->hasher = (struct wk_hasher){};
     (void)snprintf(out->name, sizeof(out->name), "upload-%u-%016" PRIx64 "-%" PRIu64, w->node,
                    w->run, w->drafts++);
 }
@@ -155,6 +156,18 @@ int wk_layout_draft_of(struct wk_file_writer *w, const char *id, struct wk_file_
     return out->fd < 0 ? errno : 0;
 }
 
+int wk_layout_append(struct wk_file_draft *d, wkim_slice bytes)
+{
+    for (size_t done = 0; done < bytes.n;) {
+        const ssize_t n = write(d->fd, bytes.p + done, bytes.n - done);
+
+        if (n < 0 && errno != EINTR)
+            return errno;
+        done += n > 0 ? (size_t)n : 0;
+    }
+    return wk_hasher_add(&d->hasher, bytes) ? 0 : ENOMEM;
+}
+
 void wk_layout_discard(const char *root, struct wk_file_draft *d)
 {
     struct path path;
@@ -163,6 +176,7 @@ void wk_layout_discard(const char *root, struct wk_file_draft *d)
         close(d->fd);
     if (d->name[0])
         (void)unlink(layout_path(&path, "%s/meta/%s", root, d->name));
+    (void)wk_hasher_end(&d->hasher);
     *d = (struct wk_file_draft){ .fd = -1 };
 }
 
@@ -328,6 +342,18 @@ int wk_layout_vacant(const char *root, const struct wk_file_grant *g)
     return error ? error : EEXIST;
 }
 
+/* Two uploads of an id may have different bytes, so only the one that has placed its file adds the
+ * digest.  If that fails or a crash undoes it, the file gets its digest at the next backup. */
+static void layout_add_digest(struct wk_file_draft *d, const struct wk_file_grant *g,
+                              const char *file)
+{
+    struct wk_label label;
+
+    wk_label_parse(&label, g->type);
+    if (g->with_digest && d->hasher.bytes)
+        (void)wk_label_store_digest(AT_FDCWD, file, &label, wk_hasher_end(&d->hasher));
+}
+
 /* An erasure writes its mark and then deletes, while this places the file and then reads the mark.
  * So one of the two sees the other. */
 int wk_layout_commit(struct wk_file_writer *w, struct wk_file_draft *d,
@@ -348,6 +374,8 @@ int wk_layout_commit(struct wk_file_writer *w, struct wk_file_draft *d,
     error = layout_put(w, g->type, layout_replace, type.text);
     if (!error)
         error = layout_place(w->root, d, file.text);
+    if (!error)
+        layout_add_digest(d, g, file.text);
     if (layout_check_uploader(w->root, g) == WK_FILE_ERASED) {
         error = WK_FILE_ERASED;
         (void)unlink(file.text);

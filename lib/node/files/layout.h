@@ -2,7 +2,7 @@
  * thread, and returns 0 or an errno. */
 #ifndef WK_NODE_FILES_LAYOUT_H
 #define WK_NODE_FILES_LAYOUT_H
-#include "im/file_requests.h"
+#include "backup/label.h"
 
 #define WK_FILE_KEY_CHARS 64
 #define WK_FILE_TYPE_BYTES_MAX IM_FILE_TYPE_BYTES_MAX
@@ -21,6 +21,7 @@ struct wk_file_writer {
 struct wk_file_draft {
     int fd; /* This is -1 while no file is open. */
     char name[64];
+    struct wk_hasher hasher; /* It has seen what wk_layout_append has written. */
 };
 
 /* What an upload URL has signed. */
@@ -28,6 +29,7 @@ struct wk_file_grant {
     char id[IM_FILE_ID_BYTES + 1];
     wkim_slice type;
     uint64_t signed_s;
+    bool with_digest; /* The cluster's level allows a digest in the label. */
 };
 
 struct wk_file_opened {
@@ -43,6 +45,7 @@ int wk_layout_key(struct wk_file_writer *w, char key[WK_FILE_KEY_CHARS + 1]);
 int wk_layout_draft(struct wk_file_writer *w, struct wk_file_draft *out);
 /* A draft that is a hard link to the file `id`, so it is complete and cannot be written. */
 int wk_layout_draft_of(struct wk_file_writer *w, const char *id, struct wk_file_draft *out);
+int wk_layout_append(struct wk_file_draft *d, wkim_slice bytes);
 /* Gives the draft its id, durably, or returns EEXIST if another file has it.  Discard the draft
  * afterwards. */
 int wk_layout_commit(struct wk_file_writer *w, struct wk_file_draft *d,

@@ -1,0 +1,285 @@
+/* A list is a subfolder of meta/, with one small file for each attachment.  So all nodes add to the
+ * same list without a lock, it outlasts their restarts, and a restore needs to ask none of them.
+ *
+ * A restore of lost files takes only what is listed.  The rest of a backup may have been deleted or
+ * erased since, and must not come back. */
+#include "backup/lost.h"
+
+#include <errno.h>
+#include <fcntl.h>
+#include <inttypes.h>
+#include <stdlib.h>
+#include <unistd.h>
+
+#include "backup/file.h"
+#include "backup/files.h"
+#include "backup/label.h"
+#include "base/folder.h"
+#include "base/mem.h"
+#include "base/sized.h"
+
+#define FILE_MODE 0660
+#define FOLDER_MODE 0770
+
+/* ---- the lists ------------------------------------------------------------------------------- */
+
+static void listed_separate(char *id, char separator)
+{
+    id[IM_FILE_CHANNEL_AT - 1] = id[IM_FILE_RANDOM_AT - 1] = separator;
+}
+
+/* Without an id, this is the list's folder.  A path that is too long becomes empty. */
+static const char *listed_path(char path[PATH_MAX], const char *root, enum wk_file_list list,
+                               const char *id)
+{
+    const int n = snprintf(path, PATH_MAX, "%s/meta/%s/%s", root,
+                           list == WK_FILES_LOST ? "lost" : "awaited", id);
+
+    if (n >= PATH_MAX)
+        path[0] = '\0';
+    else if (*id)
+        listed_separate(path + n - IM_FILE_ID_BYTES, '-');
+    return path;
+}
+
+int wk_listed_put(const char *root, const struct wk_listed_file *f)
+{
+    char path[PATH_MAX];
+
+    if (mkdir(listed_path(path, root, f->list, ""), FOLDER_MODE) != 0 && errno != EEXIST)
+        return errno;
+    const int fd = open(listed_path(path, root, f->list, f->id),
+                        O_WRONLY | O_CREAT | O_CLOEXEC | O_NOFOLLOW, FILE_MODE);
+
+    if (fd < 0)
+        return errno;
+    const int result =
+        f->bytes ? dprintf(fd, "%" PRIu32 " %" PRIu64 "\n", f->slot, f->bytes) : futimens(fd, NULL);
+    const int error = result < 0 ? errno : 0;
+
+    close(fd);
+    if (error && f->bytes)
+        (void)unlink(path);
+    return error;
+}
+
+void wk_listed_drop(const char *root, enum wk_file_list list, const char *id)
+{
+    char path[PATH_MAX];
+
+    (void)unlink(listed_path(path, root, list, id));
+}
+
+bool wk_listed_has(const char *root, enum wk_file_list list, const char *id)
+{
+    char path[PATH_MAX];
+
+    return wk_folder_has(listed_path(path, root, list, id)) > 0;
+}
+
+/* Returns false if the name is no entry, or has been dropped meanwhile. */
+static bool listed_read(int folder, const char *name, struct wk_listed_file *f)
+{
+    char text[48] = "", *rest;
+    struct stat st = {};
+
+    if (strlen(name) != IM_FILE_ID_BYTES)
+        return false;
+    memcpy(f->id, name, sizeof(f->id));
+    listed_separate(f->id, '/');
+    const int fd = openat(folder, name, O_RDONLY | O_CLOEXEC | O_NOFOLLOW | O_NONBLOCK);
+    const bool is_read = fd >= 0 && fstat(fd, &st) == 0 && read(fd, text, sizeof(text) - 1) >= 0;
+
+    if (fd >= 0)
+        close(fd);
+    f->slot = (uint32_t)strtoul(text, &rest, 10);
+    f->bytes = strtoull(rest, NULL, 10);
+    f->noted_s = st.st_mtime;
+    return is_read && im_is_file_id(wk_str(f->id));
+}
+
+int wk_listed_each(const char *root, enum wk_file_list list,
+                   bool (*each)(void *user, const struct wk_listed_file *f), void *user)
+{
+    struct wk_listed_file f = { .list = list };
+    char path[PATH_MAX];
+    DIR *dir = opendir(listed_path(path, root, list, ""));
+    int error = 0;
+
+    if (!dir)
+        return errno == ENOENT ? 0 : errno;
+    for (const struct dirent *e; (e = wk_folder_next(dir, &error));)
+        if (listed_read(dirfd(dir), e->d_name, &f) && !each(user, &f))
+            break;
+    closedir(dir);
+    return error;
+}
+
+static bool listed_stat(const char *folder, const char *id, struct stat *st)
+{
+    char path[PATH_MAX];
+
+    return wk_backup_path(path, folder, id, &(wkim_error){}) == WKIM_OK && stat(path, st) == 0;
+}
+
+bool wk_listed_is_intact(const char *folder, const struct wk_listed_file *f)
+{
+    struct stat st;
+
+    return listed_stat(folder, f->id, &st) && (!f->bytes || (uint64_t)st.st_size == f->bytes) &&
+           wk_files_has_intact(folder, f->id);
+}
+
+/* ---- bringing lost files back ---------------------------------------------------------------- */
+
+struct rescue {
+    const wkim_restore_options *o;
+    const char *root;
+    struct wk_files_source backup;
+    struct wk_buf list, answer;
+    bool has_backup;
+    wkim_backup_files result;
+    wkim_error *err;
+};
+
+/* A file that was only found damaged, and has gone since, may have been deleted on purpose. */
+static bool rescue_is_wanted(const struct rescue *r, const struct wk_listed_file *f)
+{
+    struct stat st;
+
+    return (f->bytes || listed_stat(r->root, f->id, &st)) && !wk_listed_is_intact(r->root, f);
+}
+
+static bool rescue_choose(void *user, const struct wk_listed_file *f)
+{
+    struct rescue *r = user;
+    struct stat st;
+
+    if (listed_stat(r->backup.root, f->id, &st) && rescue_is_wanted(r, f) &&
+        wk_listed_is_intact(r->backup.root, f))
+        wk_buf_printf(&r->list, "%s %" PRIu64 "\n", f->id, (uint64_t)st.st_size);
+    return !r->list.oom;
+}
+
+/* To the copier, the backup has only the chosen files. */
+static int rescue_fetch(void *user, const char *name, uint64_t offset, wkim_slice *bytes)
+{
+    struct rescue *r = user;
+
+    if (!*name) {
+        *bytes = r->backup.is_listed ? WK_LIT("") : wk_buf_slice(&r->list);
+        r->backup.is_listed = true;
+        return WKIM_OK;
+    }
+    const int rc = wk_files_read(&r->backup, name, offset, &r->answer, r->err);
+
+    *bytes = wk_buf_slice(&r->answer);
+    return rc;
+}
+
+static int rescue_each(struct rescue *r, bool (*each)(void *, const struct wk_listed_file *))
+{
+    errno = wk_listed_each(r->root, WK_FILES_LOST, each, r);
+    return errno ? wk_backup_errno(r->err, r->root) : WKIM_OK;
+}
+
+static int rescue_from_files(struct rescue *r, const char *files)
+{
+    const wkim_backup_copy_options how = { .fetch = rescue_fetch,
+                                           .user = r,
+                                           .to = r->root,
+                                           .reserve = (uint64_t)wkim_config_int(
+                                               r->o->config, "storage.reserve") };
+
+    r->has_backup = true;
+    r->backup = (struct wk_files_source){ .root = files, .is_saved = true };
+    wk_buf_clear(&r->list);
+    const int rc = rescue_each(r, rescue_choose);
+
+    if (r->list.oom)
+        return wk_fail(r->err, WKIM_ENOMEM, "no memory to list the lost attachments");
+    return rc == WKIM_OK && r->list.n ? wk_files_copy_back(&how, &r->result, r->err) : rc;
+}
+
+static int rescue_from_backup(struct rescue *r, const char *dir)
+{
+    char files[PATH_MAX];
+    const int rc = wk_backup_path(files, dir, WK_BACKUP_FILES, r->err);
+
+    return rc == WKIM_OK && wk_folder_has(files) > 0 ? rescue_from_files(r, files) : rc;
+}
+
+/* `dir` is a backup, a folder of backups, or a folder of saved attachments.  Every intact copy of a
+ * file is as good as any other, so the order does not matter. */
+static int rescue_from(struct rescue *r, const char *dir)
+{
+    char path[PATH_MAX];
+    DIR *all = opendir(dir);
+    bool has_uploader = false;
+    int error = 0;
+
+    if (!all)
+        return wk_backup_errno(r->err, dir);
+    int rc = rescue_from_backup(r, dir);
+
+    for (const struct dirent *e; rc == WKIM_OK && (e = wk_folder_next(all, &error));) {
+        has_uploader |= strspn(e->d_name, "0123456789abcdef") == IM_FILE_PART;
+        rc = wk_backup_path(path, dir, e->d_name, r->err);
+        if (rc == WKIM_OK && e->d_name[0] != '.')
+            rc = rescue_from_backup(r, path);
+    }
+    closedir(all);
+    errno = error;
+    if (rc == WKIM_OK && error)
+        return wk_backup_errno(r->err, dir);
+    if (rc == WKIM_OK && has_uploader)
+        rc = rescue_from_files(r, dir);
+    if (rc == WKIM_OK && !r->has_backup)
+        return wk_fail(r->err, WKIM_ENOTFOUND, "there is no backup with attachments in %s", dir);
+    return rc;
+}
+
+static bool rescue_tell_missing(void *user, const struct wk_listed_file *f)
+{
+    struct rescue *r = user;
+
+    if (!rescue_is_wanted(r, f))
+        return true;
+    r->result.missing++;
+    if (r->o->missing)
+        r->o->missing(r->o->user, f->id);
+    return true;
+}
+
+static int rescue_run(struct rescue *r)
+{
+    int rc = wk_files_are_in(r->root, r->err);
+
+    if (rc == 0)
+        return wk_fail(
+            r->err, WKIM_EIO,
+            "%.100s has no subfolder meta. Run this on a host that has files.dir mounted", r->root);
+    if (rc > 0)
+        rc = rescue_from(r, r->o->dir);
+    return rc == WKIM_OK ? rescue_each(r, rescue_tell_missing) : rc;
+}
+
+int wk_restore_lost(const wkim_restore_options *o)
+{
+    if (!o->dir || !*o->dir || o->data_dir || o->files_from || o->no_files)
+        return wk_refuse(WKIM_EINVAL,
+                         "lost_files needs dir, and no data_dir, files_from, no_files");
+    if (wk_files_place(o->config) != WKIM_LEFT_OUT_FOLDER)
+        return wk_refuse(WKIM_ECONFIG, "lost attachments go into files.dir, which is not in use");
+    char *root = wk_files_root(o->config);
+    wkim_error why = {}; /* The callback may make calls that set the thread's error. */
+    struct rescue r = { .o = o, .root = root, .result = { .size = sizeof(r.result) }, .err = &why };
+    const int rc = root ? rescue_run(&r) : wk_fail(&why, WKIM_ENOMEM, "out of memory");
+
+    wk_buf_fini(&r.list);
+    wk_buf_fini(&r.answer);
+    wk_free(root);
+    if (rc != WKIM_OK)
+        return wk_refuse(rc, "%s", why.text);
+    return o->files ? WK_SIZED_OUT(o->files, &r.result, "wkim_backup_files") : WKIM_OK;
+}

@@ -1,0 +1,563 @@
+/* Attachments are not replicated, so nothing notices by itself that one has gone or changed.  This
+ * thread looks for both.  The records of the node's replicas name the files that must be there, and
+ * the digest in each label shows damage, also of avatars and other files without a record.
+ *
+ * What it finds goes into the folder's list of lost files (backup/lost.h).  Every node reviews that
+ * list, and its verdict shows what remains.  What always holds:
+ *
+ *   - An entry leaves the list only when the file is intact again, or is no longer wanted.  Only a
+ *     slot's leader decides the latter, because another replica may lag.
+ *   - Nothing is listed while the folder as a whole is in trouble, which the verdict says anyway.
+ *   - The thread changes no attachment, and deletes none. */
+#include "node/files/check.h"
+
+#include <errno.h>
+#include <fcntl.h>
+#include <stdio.h>
+#include <unistd.h>
+
+#include "backup/files.h"
+#include "backup/lost.h"
+#include "cluster/verify.h"
+#include "im/channel/file_records.h"
+#include "im/restored.h"
+#include "node/data.h"
+#include "node/files/dir.h"
+#include "node/level.h"
+#include "node/restore.h"
+#include "node/task.h"
+
+#define ROUND_MARK "FILES_ROUND" /* It counts the shares that this node has read. */
+#define REVIEW_MS 1000
+#define REVIEW_REST 20 /* After a review, the thread rests at least so many times as long. */
+#define PENDING_MAX 4096
+#define RECORDS_BATCH 512
+/* A file may have been replaced so long before its entry, while the old one was being read. */
+#define READING_S 60
+#define SAME_PASS_MS 60000
+
+struct wk_file_check {
+    wkim_node *node;
+    const char *root;
+    struct wk_task task;
+    /* These belong to the thread. */
+    uint64_t review_at_ms;
+    uint64_t epoch, backup_ms; /* It has seen this restore and this backup. */
+    struct wk_file_losses counted;
+    bool rereads; /* The review reads the listed files even if they have not changed. */
+
+    pthread_mutex_t lock; /* It guards what follows, and is never held during a call to the disk. */
+    enum wk_file_pass wanted, running;
+    uint64_t verified_ms; /* A pass over all files was last asked for at this time. */
+    struct wk_file_losses losses;
+    /* These entries are not in the folder: uploads of the last second, and losses for which the
+     * disk had no room. */
+    struct wk_buf pending;
+};
+
+bool wk_file_digests_are_on(const wkim_node *n)
+{
+    return n && n->level >= WK_LEVEL_9;
+}
+
+static bool check_may_judge(struct wk_file_check *c)
+{
+    const enum wk_file_trouble trouble = wk_file_dir_state(c->node->file_dir).trouble;
+
+    return !c->task.stop &&
+           (trouble == WK_FILES_WELL || trouble == WK_FILES_FULL || trouble == WK_FILES_FAILING);
+}
+
+/* A path that is too long becomes empty. */
+static const char *check_path(const struct wk_file_check *c, char path[PATH_MAX], const char *id,
+                              const char *ending)
+{
+    if (snprintf(path, PATH_MAX, "%s/%s%s", c->root, id, ending) >= PATH_MAX)
+        path[0] = '\0';
+    return path;
+}
+
+/* Returns 0, ENOENT if the folder is there and the file is not, or another errno. */
+static int check_size(const struct wk_file_check *c, const char *id, uint64_t *bytes)
+{
+    struct wk_file_opened file = {};
+    const int error = wk_layout_open(c->root, id, &file);
+
+    if (!error)
+        close(file.fd);
+    *bytes = file.bytes;
+    return error;
+}
+
+/* ---- entries that are not in the folder ------------------------------------------------------ */
+
+/* The caller holds the lock.  The newest entries are the likeliest. */
+static void check_forget(struct wk_file_check *c, enum wk_file_list list, const char *id)
+{
+    struct wk_listed_file *all = (struct wk_listed_file *)c->pending.p;
+    const size_t n = c->pending.n / sizeof(*all);
+
+    for (size_t i = n; i-- > 0;) {
+        if (all[i].list != list || strcmp(all[i].id, id) != 0)
+            continue;
+        all[i] = all[n - 1];
+        c->pending.n -= sizeof(*all);
+        return;
+    }
+}
+
+/* Without room, an upload that never finishes will count as lost, and a loss is not counted beside
+ * thousands of others. */
+static void check_remember(struct wk_file_check *c, const struct wk_listed_file *f)
+{
+    pthread_mutex_lock(&c->lock);
+    if (f->list == WK_FILES_LOST)
+        check_forget(c, f->list, f->id);
+    if (c->pending.n < PENDING_MAX * sizeof(*f))
+        wk_buf_bytes(&c->pending, f, sizeof(*f));
+    pthread_mutex_unlock(&c->lock);
+}
+
+void wk_file_check_await(wkim_node *n, wkim_slice id, uint32_t slot, uint64_t bytes)
+{
+    struct wk_listed_file f = { .list = WK_FILES_AWAITED, .slot = slot, .bytes = bytes };
+
+    WK_ASSERT(im_is_file_id(id));
+    memcpy(f.id, id.p, id.n);
+    if (n->file_check)
+        check_remember(n->file_check, &f);
+}
+
+void wk_file_check_arrived(wkim_node *n, const char *id)
+{
+    struct wk_file_check *c = n->file_check;
+
+    if (!c)
+        return;
+    pthread_mutex_lock(&c->lock);
+    check_forget(c, WK_FILES_AWAITED, id);
+    pthread_mutex_unlock(&c->lock);
+    wk_listed_drop(c->root, WK_FILES_AWAITED, id);
+}
+
+static void check_note_lost(struct wk_file_check *c, const struct wk_listed_file *f)
+{
+    if (!check_may_judge(c))
+        return;
+    if (!wk_listed_has(c->root, WK_FILES_LOST, f->id))
+        wk_log(&c->node->log, WK_LOG_ERROR, "node", "attachment_lost", "file_id=%s", f->id);
+    if (wk_listed_put(c->root, f) != 0)
+        check_remember(c, f);
+}
+
+/* ---- the review of the lists ----------------------------------------------------------------- */
+
+/* Returns whether this node leads the file's slot, and the record is not in one of these states. */
+static bool check_has_left(const struct wk_file_check *c, const struct wk_listed_file *f,
+                           enum im_file_state first, enum im_file_state last)
+{
+    const wkim_node *n = c->node;
+    struct wk_buf row = WK_BUF_INIT;
+    struct im_file record = {};
+
+    if (f->slot >= wk_cluster_slot_count(n->cluster) ||
+        wk_cluster_leader(n->cluster, f->slot) != n->set.node_id)
+        return false;
+    const int rc = im_file_stored(n->store, f->slot, wk_str(f->id), &row, &record);
+
+    wk_buf_fini(&row);
+    return rc == WKIM_ENOTFOUND || (rc == WKIM_OK && (record.state < first || record.state > last));
+}
+
+static bool check_may_have_changed(const struct wk_file_check *c, const struct wk_listed_file *f)
+{
+    char path[PATH_MAX];
+    struct stat file, label;
+
+    return stat(check_path(c, path, f->id, ""), &file) != 0 ||
+           stat(check_path(c, path, f->id, WK_LABEL_ENDING), &label) != 0 ||
+           file.st_ctime + READING_S >= f->noted_s || label.st_ctime + READING_S >= f->noted_s;
+}
+
+static bool check_is_still_lost(struct wk_file_check *c, const struct wk_listed_file *f)
+{
+    uint64_t bytes;
+    const bool is_absent = check_size(c, f->id, &bytes) == ENOENT;
+
+    if (f->bytes && check_has_left(c, f, IM_FILE_CARRIED, IM_FILE_CARRIED))
+        return false;
+    if (is_absent && !f->bytes) { /* Only its record can tell whether it is missed. */
+        wk_file_check_ask(c->node, WK_FILE_PASS_RECORDS);
+        return false;
+    }
+    if (is_absent)
+        return !wk_listed_has(c->root, WK_FILES_AWAITED, f->id);
+    if (!c->rereads && !check_may_have_changed(c, f))
+        return true;
+    if (wk_listed_is_intact(c->root, f))
+        return false;
+    if (f->noted_s)
+        (void)wk_listed_put(c->root, f);
+    return true;
+}
+
+static void check_count(struct wk_file_check *c, const struct wk_listed_file *f)
+{
+    if (!c->counted.files++)
+        memcpy(c->counted.example, f->id, sizeof(f->id));
+}
+
+static bool check_review_lost(void *user, const struct wk_listed_file *f)
+{
+    struct wk_file_check *c = user;
+
+    if (check_is_still_lost(c, f))
+        check_count(c, f);
+    else
+        wk_listed_drop(c->root, WK_FILES_LOST, f->id);
+    return !c->task.stop;
+}
+
+static bool check_review_awaited(void *user, const struct wk_listed_file *f)
+{
+    struct wk_file_check *c = user;
+    uint64_t bytes;
+
+    if (check_size(c, f->id, &bytes) == 0 || check_has_left(c, f, IM_FILE_UPLOADED, IM_FILE_ENDED))
+        wk_listed_drop(c->root, WK_FILES_AWAITED, f->id);
+    return !c->task.stop;
+}
+
+/* An upload places its file and then drops the entry, while this puts the entry and then looks for
+ * the file.  So one of the two sees the other. */
+static void check_store_pending(struct wk_file_check *c)
+{
+    pthread_mutex_lock(&c->lock);
+    struct wk_buf taken = c->pending;
+
+    c->pending = (struct wk_buf)WK_BUF_INIT;
+    pthread_mutex_unlock(&c->lock);
+    for (size_t i = 0; i < taken.n / sizeof(struct wk_listed_file) && !c->task.stop; i++) {
+        const struct wk_listed_file *f = (const struct wk_listed_file *)taken.p + i;
+        uint64_t bytes;
+
+        if (f->list == WK_FILES_AWAITED) {
+            if (wk_listed_put(c->root, f) == 0 && check_size(c, f->id, &bytes) == 0)
+                wk_listed_drop(c->root, f->list, f->id);
+        } else if (check_is_still_lost(c, f) && wk_listed_put(c->root, f) != 0) {
+            check_count(c, f);
+            check_remember(c, f);
+        }
+    }
+    wk_buf_fini(&taken);
+}
+
+static void check_review(struct wk_file_check *c)
+{
+    const uint64_t began_ms = wk_now_ms();
+
+    c->counted = (struct wk_file_losses){};
+    check_store_pending(c);
+    const int error = wk_listed_each(c->root, WK_FILES_LOST, check_review_lost, c);
+
+    pthread_mutex_lock(&c->lock);
+    if (!error || c->counted.files)
+        c->losses = c->counted;
+    pthread_mutex_unlock(&c->lock);
+    c->review_at_ms = wk_now_ms() + REVIEW_REST * (wk_now_ms() - began_ms);
+}
+
+/* ---- the files that messages carry ----------------------------------------------------------- */
+
+struct batch {
+    struct wk_listed_file files[RECORDS_BATCH];
+    size_t n;
+    uint32_t slot;
+};
+
+static int check_take_record(void *user, wkim_slice id, wkim_slice row)
+{
+    struct batch *b = user;
+    struct im_file record;
+
+    if (!im_is_file_id(id) || im_file_parse(&record, row) != WKIM_OK ||
+        record.state != IM_FILE_CARRIED)
+        return 0;
+    struct wk_listed_file *f = &b->files[b->n++];
+
+    *f = (struct wk_listed_file){ .list = WK_FILES_LOST, .slot = b->slot, .bytes = record.bytes };
+    memcpy(f->id, id.p, id.n);
+    return b->n == RECORDS_BATCH;
+}
+
+static void check_carried(struct wk_file_check *c, const struct wk_listed_file *f)
+{
+    char path[PATH_MAX];
+    struct stat st;
+    uint64_t bytes;
+
+    if (stat(check_path(c, path, f->id, ""), &st) == 0 && (uint64_t)st.st_size == f->bytes)
+        return;
+    const bool is_awaited = wk_listed_has(c->root, WK_FILES_AWAITED, f->id);
+    const int error = check_size(c, f->id, &bytes);
+
+    if (error ? error == ENOENT && !is_awaited : bytes != f->bytes)
+        check_note_lost(c, f);
+}
+
+/* It reads in batches, so that the store is not held while the disk is slow.  Damage in the store
+ * is for its own verification to report. */
+static void check_records(struct wk_file_check *c)
+{
+    struct batch *b = wk_calloc(1, sizeof(*b));
+
+    for (; b && b->slot < wk_cluster_slot_count(c->node->cluster); b->slot++) {
+        char after[IM_FILE_ID_BYTES + 1] = "";
+
+        do {
+            b->n = 0;
+            (void)wk_row_scan(c->node->store, b->slot, IM_TABLE_FILE, WK_LIT(""),
+                              wk_slice(after, *after ? sizeof(after) : 0), check_take_record, b);
+            for (size_t i = 0; i < b->n && !c->task.stop; i++)
+                check_carried(c, &b->files[i]);
+            memcpy(after, b->files[RECORDS_BATCH - 1].id, sizeof(after));
+        } while (b->n == RECORDS_BATCH && check_may_judge(c));
+    }
+    wk_free(b);
+}
+
+/* ---- the bytes ------------------------------------------------------------------------------- */
+
+struct wk_share wk_file_check_next_share(wkim_node *n)
+{
+    struct wk_share share = {};
+
+    (void)wk_mark_read(n->data_dir, ROUND_MARK, &share.round, NULL);
+    share.round++;
+    (void)wk_mark_write(n->data_dir, ROUND_MARK, &share.round, &(wkim_error){});
+    return share;
+}
+
+uint64_t wk_file_check_one(wkim_node *n, const char *id, struct wk_share *share)
+{
+    struct wk_file_check *c = n->file_check;
+    struct wk_listed_file lost = { .list = WK_FILES_LOST };
+    struct wk_digest digest = {};
+    struct wk_label label;
+    char path[PATH_MAX];
+    struct stat st;
+
+    WK_ASSERT(im_is_file_id(wk_str(id)));
+    if (!c || stat(check_path(c, path, id, ""), &st) != 0)
+        return 0;
+    int error = wk_label_read(AT_FDCWD, path, &label);
+    const bool has_digest = label.kind == WK_LABEL_DIGEST;
+    const bool gets_digest = label.kind < WK_LABEL_DIGEST && wk_file_digests_are_on(n);
+
+    if (!error &&
+        (gets_digest || (has_digest && (!share || wk_share_takes(share, id, &st, &label)))))
+        error = wk_digest_of(AT_FDCWD, path, &digest);
+    else
+        digest = label.digest;
+    if (!error && gets_digest)
+        (void)wk_label_store_digest(AT_FDCWD, path, &label, digest);
+    memcpy(lost.id, id, sizeof(lost.id));
+    if (error == EIO || label.kind == WK_LABEL_DAMAGED ||
+        (!error && has_digest && !wk_digest_eq(digest, label.digest)))
+        check_note_lost(c, &lost);
+    return digest.bytes;
+}
+
+struct walk {
+    struct wk_file_check *check;
+    struct wk_share *share;
+    uint64_t began_ms, bytes;
+};
+
+/* It keeps to storage.verifyRate.  That can take days, so the review goes on meanwhile. */
+static uint64_t check_visit(void *user, const char *id)
+{
+    struct walk *w = user;
+    struct wk_file_check *c = w->check;
+    const uint64_t rate = (uint64_t)wkim_config_int(c->node->cfg, "storage.verifyRate");
+    const uint64_t bytes = c->task.stop ? 0 : wk_file_check_one(c->node, id, w->share);
+
+    w->bytes += bytes;
+    const uint64_t due_ms = w->began_ms + w->bytes / (rate / 1000);
+
+    do {
+        if (wk_now_ms() >= c->review_at_ms + REVIEW_MS && check_may_judge(c))
+            check_review(c);
+    } while (wk_now_ms() < due_ms && wk_task_sleep(&c->task, REVIEW_MS / 10));
+    return bytes;
+}
+
+static void check_bytes(struct wk_file_check *c, struct wk_share *share)
+{
+    struct walk w = { .check = c, .share = share, .began_ms = wk_now_ms() };
+    struct wk_files_source folder = { .root = c->root, .visit = check_visit, .user = &w };
+    struct wk_buf page = WK_BUF_INIT;
+    wkim_error err = {};
+    char quoted[400];
+
+    while (check_may_judge(c) && wk_files_read(&folder, "", 0, &page, &err) == WKIM_OK && page.n)
+        continue;
+    if (err.code)
+        wk_log(&c->node->log, WK_LOG_WARN, "node", "attachments_not_verified", "reason=%s",
+               wk_log_quote(quoted, sizeof(quoted), err.text, strlen(err.text)));
+    wk_files_source_fini(&folder);
+    wk_buf_fini(&page);
+}
+
+/* ---- the thread ------------------------------------------------------------------------------ */
+
+void wk_file_check_ask(wkim_node *n, enum wk_file_pass pass)
+{
+    struct wk_file_check *c = n->file_check;
+
+    if (!c)
+        return;
+    pthread_mutex_lock(&c->lock);
+    if (pass > c->wanted)
+        c->wanted = pass;
+    if (pass == WK_FILE_PASS_ALL)
+        c->verified_ms = wk_clock_wall_ms(n->clock);
+    if (!c->task.stop)
+        wkim_queue_wake(c->task.queue);
+    pthread_mutex_unlock(&c->lock);
+}
+
+/* Each node has only its own replicas, so all of them look after a backup and after a restore.
+ * They read all files whenever they verify their tables. */
+static enum wk_file_pass check_take_pass(struct wk_file_check *c)
+{
+    wkim_node *n = c->node;
+    wkim_backup_status backup = WKIM_INIT(wkim_backup_status);
+    const uint64_t epoch = im_restored_epoch(n->im);
+    const uint64_t verifies_ms = wk_verify_status(n->cluster).started_ms;
+
+    (void)wkim_node_backup_status(n, &backup);
+    pthread_mutex_lock(&c->lock);
+    if (verifies_ms > c->verified_ms + SAME_PASS_MS) {
+        c->verified_ms = verifies_ms;
+        c->wanted = WK_FILE_PASS_ALL;
+    }
+    if (!c->wanted && (epoch != c->epoch || backup.last_good_ms != c->backup_ms))
+        c->wanted = WK_FILE_PASS_RECORDS;
+    const enum wk_file_pass pass = c->running = c->wanted;
+
+    c->wanted = WK_FILE_PASS_NONE;
+    pthread_mutex_unlock(&c->lock);
+    c->epoch = epoch;
+    c->backup_ms = backup.last_good_ms;
+    return pass;
+}
+
+static void check_pass(struct wk_file_check *c, enum wk_file_pass pass)
+{
+    c->rereads = pass == WK_FILE_PASS_ALL;
+    check_review(c);
+    c->rereads = false;
+    (void)wk_listed_each(c->root, WK_FILES_AWAITED, check_review_awaited, c);
+    check_records(c);
+    if (pass == WK_FILE_PASS_SHARE) {
+        struct wk_share share = wk_file_check_next_share(c->node);
+
+        check_bytes(c, &share);
+    } else if (pass == WK_FILE_PASS_ALL) {
+        check_bytes(c, NULL);
+    }
+    const bool is_whole = check_may_judge(c);
+
+    if (is_whole)
+        check_review(c);
+    pthread_mutex_lock(&c->lock);
+    c->running = WK_FILE_PASS_NONE;
+    if (!is_whole && pass > c->wanted)
+        c->wanted = pass;
+    pthread_mutex_unlock(&c->lock);
+}
+
+static void *check_run(void *arg)
+{
+    struct wk_file_check *c = arg;
+
+    (void)pthread_setname_np(pthread_self(), "wk-files-check");
+    while (wk_task_sleep(&c->task, REVIEW_MS)) {
+        if (!wkim_node_ready(c->node) || wk_node_is_restoring(c->node) || !check_may_judge(c))
+            continue;
+        const enum wk_file_pass pass = check_take_pass(c);
+
+        if (pass)
+            check_pass(c, pass);
+        else if (wk_now_ms() >= c->review_at_ms)
+            check_review(c);
+    }
+    return NULL;
+}
+
+struct wk_file_losses wk_file_check_losses(const wkim_node *n)
+{
+    struct wk_file_check *c = n->file_check;
+
+    if (!c)
+        return (struct wk_file_losses){};
+    pthread_mutex_lock(&c->lock);
+    struct wk_file_losses losses = c->losses;
+
+    losses.is_verifying = c->wanted == WK_FILE_PASS_ALL || c->running == WK_FILE_PASS_ALL;
+    pthread_mutex_unlock(&c->lock);
+    losses.is_verifying = losses.is_verifying && check_may_judge(c);
+    return losses;
+}
+
+/* ---- beginning and end ----------------------------------------------------------------------- */
+
+int wk_file_check_start(wkim_node *n, wkim_error *err)
+{
+    if (!n->file_dir || n->file_check)
+        return WKIM_OK;
+    struct wk_file_check *c = wk_calloc(1, sizeof(*c));
+
+    if (!c)
+        return wk_fail(err, WKIM_ENOMEM, "files.dir: out of memory");
+    c->node = n;
+    c->root = wk_file_dir_path(n);
+    c->wanted = WK_FILE_PASS_RECORDS;
+    pthread_mutex_init(&c->lock, NULL);
+    n->file_check = c;
+    pthread_mutex_lock(&c->lock);
+    const int rc = wk_task_start(&c->task, n, check_run, c);
+
+    c->task.stop = rc != WKIM_OK;
+    pthread_mutex_unlock(&c->lock);
+    return rc == WKIM_OK ? rc : wk_fail(err, rc, "files.dir: cannot start a thread");
+}
+
+void wk_file_check_stop(wkim_node *n)
+{
+    struct wk_file_check *c = n->file_check;
+
+    if (!c)
+        return;
+    pthread_mutex_lock(&c->lock);
+    if (!c->task.stop) {
+        c->task.stop = true;
+        wkim_queue_wake(c->task.queue);
+    }
+    pthread_mutex_unlock(&c->lock);
+}
+
+void wk_file_check_free(wkim_node *n)
+{
+    struct wk_file_check *c = n->file_check;
+
+    if (!c)
+        return;
+    wk_file_check_stop(n);
+    wk_task_stop(&c->task);
+    pthread_mutex_destroy(&c->lock);
+    wk_buf_fini(&c->pending);
+    wk_free(c);
+    n->file_check = NULL;
+}

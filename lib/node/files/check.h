@@ -1,0 +1,41 @@
+/* Finds the attachments that files.dir has lost.  Any thread may call these functions.  On a node
+ * without a folder, they do nothing. */
+#ifndef WK_NODE_FILES_CHECK_H
+#define WK_NODE_FILES_CHECK_H
+#include "backup/label.h"
+#include "node/node.h"
+
+int wk_file_check_start(wkim_node *n, wkim_error *err);
+void wk_file_check_stop(wkim_node *n); /* It does not wait for the disk. */
+void wk_file_check_free(wkim_node *n);
+
+/* Whether the cluster's level allows digests in the folder.  n may be NULL. */
+bool wk_file_digests_are_on(const wkim_node *n);
+
+/* A pass does what it is asked, and what is listed before that. */
+enum wk_file_pass {
+    WK_FILE_PASS_NONE,
+    WK_FILE_PASS_RECORDS, /* It looks for each file that messages carry. */
+    WK_FILE_PASS_SHARE,   /* It reads a share of all files. */
+    WK_FILE_PASS_ALL
+};
+void wk_file_check_ask(wkim_node *n, enum wk_file_pass pass);
+
+/* These two are for a backup, which walks the folder anyway.  They block.  The first begins the
+ * node's next share.  The second reads the file if the share takes it or is NULL, gives it a digest
+ * if it has none, and returns how many bytes it has read. */
+struct wk_share wk_file_check_next_share(wkim_node *n);
+uint64_t wk_file_check_one(wkim_node *n, const char *id, struct wk_share *share);
+
+/* A file whose upload never finishes is not lost.  So the node tells when it has signed an upload
+ * URL, and when it has stored the bytes.  Only the second call touches the disk. */
+void wk_file_check_await(wkim_node *n, wkim_slice id, uint32_t slot, uint64_t bytes);
+void wk_file_check_arrived(wkim_node *n, const char *id);
+
+struct wk_file_losses {
+    uint64_t files;
+    char example[IM_FILE_ID_BYTES + 1];
+    bool is_verifying; /* A pass that reads all files has yet to end. */
+};
+struct wk_file_losses wk_file_check_losses(const wkim_node *n);
+#endif

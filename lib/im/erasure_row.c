@@ -2,6 +2,12 @@
 
 #define FORMAT 1
 
+void im_erasure_queue_key(struct wk_buf *out, wkim_slice uid, uint64_t started_ms)
+{
+    wk_buf_u64(out, started_ms);
+    wk_buf_bytes(out, uid.p, uid.n);
+}
+
 void im_erasure_encode(struct wk_buf *out, const struct im_erasure *e)
 {
     wk_buf_u8(out, FORMAT);

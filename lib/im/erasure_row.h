@@ -13,6 +13,8 @@ struct im_erasure {
     wkim_slice position; /* within the stage; empty: its start */
 };
 
+/* Appends the key of a running erasure in IM_TABLE_ERASURE_QUEUE, whose value is the uid. */
+void im_erasure_queue_key(struct wk_buf *out, wkim_slice uid, uint64_t started_ms);
 void im_erasure_encode(struct wk_buf *out, const struct im_erasure *e);
 int im_erasure_decode(struct im_erasure *out, wkim_slice row); /* borrows; WKIM_EPROTO */
 #endif

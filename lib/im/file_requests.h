@@ -8,7 +8,11 @@
 /* An id is three parts of 32 hexadecimal digits: uploader/channel/random.  The first two are the
  * start of a SHA-256 digest.  From level 4 on, the first digits of the third are the channel's last
  * seq at the upload.  In an older id they are random, which reads as a seq far in the future.
- * Messages hold ids for good, so none of this may change. */
+ * Messages hold ids for good, so none of this may change.
+ *
+ * The id of a file that gets a record ends with IM_FILE_RECORDED.  So when a restore has lost the
+ * record, the file is not taken for one from the time before records. */
+#define IM_FILE_RECORDED "4ec04d"
 enum {
     IM_FILE_PART = 32,
     IM_FILE_CHANNEL_AT = IM_FILE_PART + 1,
@@ -27,6 +31,13 @@ static inline bool im_is_file_id(wkim_slice id)
         valid = i % (IM_FILE_PART + 1) == IM_FILE_PART ? id.p[i] == '/'
                                                        : !!memchr("0123456789abcdef", id.p[i], 16);
     return valid;
+}
+
+static inline bool im_file_had_record(wkim_slice id)
+{
+    const wkim_slice mark = WK_LIT(IM_FILE_RECORDED);
+
+    return id.n == IM_FILE_ID_BYTES && memcmp(id.p + id.n - mark.n, mark.p, mark.n) == 0;
 }
 
 /* ids: those to be read, one after the other. */
@@ -68,12 +79,26 @@ enum im_file_state {
     X(varint, newest_seq) X(varint, carried_until_ms) X(varint, last_seq) X(varint, last_version)
 IM_REQUEST(im_file, IM_FILE_FIELDS)
 
+/* A stray is a file whose record a restore has lost.  Its id does not tell its channel, so from
+ * this feature level it has a record with an empty key, in the last slot.  That record only counts
+ * the file, and lets it be deleted. */
+#define IM_FILE_STRAY_LEVEL 9
+static inline bool im_file_is_stray(const struct im_file *f)
+{
+    return !f->key.id.n;
+}
+
 /* Makes a record unless there is one.  An import also names a message that carries the file.
- * With the state 0, it only adds that message to a record that is there. */
+ * With the state 0, it only adds that message to a record that is there.  With an empty key, it
+ * has a stray deleted. */
 #define IM_FILE_ADD_FIELDS(X) \
     X(key, key) X(str, id) X(u8, state) X(varint, bytes) X(str, content_type) \
     X(varint, created_ms) X(varint, upload_until_ms) X(varint, ended_ms) X(varint, seq)
 IM_REQUEST(im_file_add, IM_FILE_ADD_FIELDS)
+
+/* What IM_FILE_GET may answer with WKIM_ENOTFOUND. */
+#define IM_FILE_MISSING_FIELDS(X) X(flag, may_be_stray)
+IM_REQUEST(im_file_missing, IM_FILE_MISSING_FIELDS)
 
 /* erased: its uploader is being erased.  Otherwise somebody has asked for its deletion. */
 #define IM_FILE_END_FIELDS(X) X(str, id) X(flag, erased)

@@ -1,5 +1,6 @@
 #include "im/restored.h"
 #include "im/file_requests.h"
+#include "im/frees.h"
 #include "im/internal.h"
 #include "store/txn.h"
 
@@ -101,12 +102,21 @@ void im_restored_save(struct im_slot *is, struct wk_txn *txn, const struct im_re
     restored_take(is, s);
 }
 
+/* An erasure consists of removals, and none of these shows anybody what is still there. */
+static bool restored_serves_erasure(uint16_t op)
+{
+    return im_op_bits(op) & IM_FREES || im_op_frees_if(op) || op == IM_ERASURE_GET ||
+           op == IM_ERASURE_FIND;
+}
+
 int im_restored_admit(struct im_slot *is, uint16_t op)
 {
     const int rc = im_restored_load(is);
 
     if (rc != WKIM_OK || is->restored.state.phase == IM_RESTORE_OPEN)
         return rc;
+    if (im_restore_is_erasing(&is->restored.state) && restored_serves_erasure(op))
+        return WKIM_OK;
     return im_op_bits(op) & IM_IN_RESTORE ? WKIM_OK : WKIM_EAGAIN;
 }
 

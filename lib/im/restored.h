@@ -15,7 +15,7 @@ enum im_restore_phase {
 };
 
 /* serial         counts the changes of slot 0's state, of which other slots get copies
- * owner          a random id of the run that made the change
+ * owner          a random id of the run that made the change; 0: the cluster itself goes on
  * fence          the serial that RESTORE_ROWS and RESTORE_DELETE must name
  * backup         a hash of the backup's head; 0: the slots have to be cleared
  * frames, digest how many of its frames are stored, and their checksum
@@ -38,12 +38,21 @@ IM_REQUEST(im_restore_part, IM_RESTORE_PART)
 IM_REQUEST(im_restore_page, IM_RESTORE_PAGE)
 /* clang-format on */
 
+/* The restore has left the rest to the cluster, which opens when its waiting erasures have removed
+ * their rows (node/eraser.c).  A running cluster gets into this state from this feature level. */
+#define IM_RESTORE_ERASES_LEVEL 9
+static inline bool im_restore_is_erasing(const struct im_restore_state *s)
+{
+    return s->phase == IM_RESTORE_WHOLE && !s->owner;
+}
+
 struct im_slot;
 struct im_restored {
     struct im_restore_state state;
     bool loaded;
     bool changed;          /* in this round, so all that is cached may be out of date */
     bool paused;           /* the leader's work on stored rows */
+    bool erases;           /* The leader does only the part of it that an erasure waits for. */
     _Atomic uint64_t skip; /* state.skip, for reader threads */
 };
 

@@ -1,6 +1,7 @@
 #include "node/eraser.h"
 #include "base/json.h"
 #include "im/erasure/erasure.h"
+#include "im/restored.h"
 #include "node/files/deleter.h"
 #include "node/files/peers.h"
 #include "node/reply.h"
@@ -11,6 +12,7 @@
 #define RETRY_MS 500
 #define WARN_MS 60000
 #define CALLS_AT_ONCE 256
+#define FILES_LEFT 1 /* The erasure has removed all rows. */
 
 struct wk_eraser {
     wkim_node *node;
@@ -20,6 +22,7 @@ struct wk_eraser {
     struct wk_task task;
     struct wk_buf uid, answer;
     struct im_erasure state; /* its position is borrowed from `answer` */
+    bool leaves_files;       /* for the time after a restore has ended */
 };
 
 static struct wk_buf eraser_request(wkim_slice uid, bool start, const struct im_erasure *state)
@@ -211,6 +214,8 @@ static int eraser_step(struct wk_eraser *e)
     if (!s->position.n && !im_erasure_advance(s, slots, wkim_node_level(t->node))) {
         char prefix[WKIM_FILE_PREFIX_BYTES];
 
+        if (e->leaves_files)
+            return FILES_LEFT;
         /* Files come last, so that a folder in trouble does not keep the user's messages. */
         wkim_file_prefix(uid, prefix);
         rc = wk_file_peers_erase(t, prefix);
@@ -225,14 +230,16 @@ static int eraser_step(struct wk_eraser *e)
     return wk_task_wait(t, NULL);
 }
 
-/* Continues the oldest task from its saved progress.  WKIM_ENOTFOUND: there is nothing to do. */
-static int eraser_resume(struct wk_eraser *e)
+/* Continues the oldest task at or after this key of the queue, from its saved progress.
+ * WKIM_ENOTFOUND: there is nothing to do. */
+static int eraser_resume(struct wk_eraser *e, wkim_slice from)
 {
     struct wk_task *t = &e->task;
     struct wk_buf in = WK_BUF_INIT;
 
     wk_buf_clear(&e->uid);
-    int rc = eraser_is_in_charge(t->node) ? im_erasure_next(t->node->store, &e->uid) : WKIM_OK;
+    int rc =
+        eraser_is_in_charge(t->node) ? im_erasure_next(t->node->store, from, &e->uid) : WKIM_OK;
     if (rc != WKIM_OK || !e->uid.n)
         return rc == WKIM_OK ? WKIM_ENOTFOUND : rc;
     wk_buf_str(&in, wk_buf_slice(&e->uid));
@@ -247,6 +254,69 @@ static int eraser_resume(struct wk_eraser *e)
     return rc;
 }
 
+static bool eraser_get_awaiting_restore(const wkim_node *n, struct im_restore_state *out)
+{
+    return im_is_restoring(n->im) && im_restored_get(n->store, IM_ERASURE_SLOT, out) == WKIM_OK &&
+           im_restore_is_erasing(out);
+}
+
+bool wk_eraser_is_awaited(const wkim_node *n)
+{
+    return eraser_get_awaiting_restore(n, &(struct im_restore_state){ 0 });
+}
+
+static int eraser_set_restore(struct wk_task *t, const struct im_restore_state *s,
+                              uint32_t from_slot, uint32_t end_slot)
+{
+    for (uint32_t slot = from_slot; slot < end_slot; slot++) {
+        struct wk_buf request = WK_BUF_INIT;
+
+        im_restore_state_encode(&request, s);
+        wk_task_send(t, IM_RESTORE_SET, slot, &request);
+    }
+    return wk_task_wait(t, NULL);
+}
+
+/* Removes the rows of all users who wait for their erasure, and opens the slots, slot 0 last.  The
+ * program that has restored them may have ended before it told the other slots. */
+static int eraser_end_restore(struct wk_eraser *e, struct im_restore_state *restore)
+{
+    struct wk_task *t = &e->task;
+    const uint32_t slots = wk_cluster_slot_count(t->node->cluster);
+    struct wk_buf from = WK_BUF_INIT;
+    int rc = eraser_set_restore(t, restore, 1, slots);
+
+    e->leaves_files = true;
+    while (rc == WKIM_OK && (rc = eraser_resume(e, wk_buf_slice(&from))) == FILES_LEFT) {
+        wk_buf_clear(&from);
+        im_erasure_queue_key(&from, wk_buf_slice(&e->uid), e->state.started_ms);
+        wk_buf_u8(&from, 0);
+        rc = from.oom ? WKIM_ENOMEM : WKIM_OK;
+    }
+    e->leaves_files = false;
+    wk_buf_fini(&from);
+    const bool is_queue_done = rc == WKIM_ENOTFOUND && !e->uid.n && eraser_is_in_charge(t->node);
+
+    if (!is_queue_done)
+        return rc;
+    restore->phase = IM_RESTORE_OPEN;
+    restore->serial++;
+    rc = eraser_set_restore(t, restore, 1, slots);
+    return rc == WKIM_OK ? eraser_set_restore(t, restore, 0, 1) : rc;
+}
+
+static int eraser_work(struct wk_eraser *e)
+{
+    struct im_restore_state restore;
+    int rc = WKIM_OK;
+
+    if (!eraser_is_in_charge(e->task.node))
+        return WKIM_ENOTFOUND;
+    if (eraser_get_awaiting_restore(e->task.node, &restore))
+        rc = eraser_end_restore(e, &restore);
+    return rc == WKIM_OK ? eraser_resume(e, WK_LIT("")) : rc;
+}
+
 static void *eraser_run(void *arg)
 {
     struct wk_eraser *e = arg;
@@ -256,7 +326,7 @@ static void *eraser_run(void *arg)
     (void)pthread_setname_np(pthread_self(), "wk-erase");
     for (int rc = WKIM_OK;
          rc != WKIM_ENOTFOUND && wk_task_sleep(&e->task, rc == WKIM_OK ? 0 : RETRY_MS);) {
-        rc = eraser_resume(e);
+        rc = eraser_work(e);
         if (rc == WKIM_OK) {
             wk_log(log, WK_LOG_INFO, "node", "user_erased", "messages=%llu memberships=%llu",
                    (unsigned long long)e->state.messages, (unsigned long long)e->state.memberships);
@@ -276,7 +346,9 @@ static bool eraser_has_work(const wkim_node *n)
 
     if (!n->started || !eraser_is_in_charge(n))
         return false;
-    const int rc = im_erasure_next(n->store, &uid);
+    if (wk_eraser_is_awaited(n))
+        return true;
+    const int rc = im_erasure_next(n->store, WK_LIT(""), &uid);
     const bool has_work = rc == WKIM_OK ? uid.n > 0 : rc != WKIM_ENOTFOUND;
 
     wk_buf_fini(&uid);

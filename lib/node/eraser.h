@@ -15,4 +15,6 @@ void wk_eraser_free(struct wk_eraser *e); /* once nobody looks any more; NULL is
  * nothing: the caller has its own entry. */
 int wk_eraser_start(wkim_node *n, wkim_slice uid, const char *actor, const char *address,
                     wkim_queue *q, uint64_t tag);
+/* Whether this node's replica says that a restore waits for erasures.  Any thread. */
+bool wk_eraser_is_awaited(const wkim_node *n);
 #endif

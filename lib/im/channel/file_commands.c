@@ -8,8 +8,11 @@ static bool commands_add_is_valid(const struct im_file_add *add)
     char channel[IM_FILE_PART];
 
     im_file_channel_part(channel, &add->key);
-    return im_is_file_id(add->id) &&
-           memcmp(add->id.p + IM_FILE_CHANNEL_AT, channel, IM_FILE_PART) == 0 &&
+    if (!im_is_file_id(add->id))
+        return false;
+    const bool deletes_stray = !add->key.id.n && add->state == IM_FILE_DELETING && !add->seq;
+
+    return (deletes_stray || memcmp(add->id.p + IM_FILE_CHANNEL_AT, channel, IM_FILE_PART) == 0) &&
            add->state <= IM_FILE_ERASED && add->content_type.n <= IM_FILE_TYPE_BYTES_MAX &&
            add->created_ms <= TIME_MAX && add->ended_ms <= TIME_MAX;
 }
@@ -40,19 +43,22 @@ int im_file_add_apply(struct im_slot *is, struct wk_txn *txn, const struct im_co
 {
     struct wk_buf row = WK_BUF_INIT;
     struct im_file_add add;
-    struct im_file f;
+    struct im_file before;
 
     if (im_file_add_decode(&add, cmd->in) != WKIM_OK || !commands_add_is_valid(&add))
         return WKIM_EPROTO;
-    int rc = im_file_current(is, add.id, &row, &f);
+    int rc = im_file_current(is, add.id, &row, &before);
+    const bool is_stray =
+        rc == WKIM_OK && im_file_is_stray(&before) && before.state == IM_FILE_UPLOADED;
 
-    wk_buf_fini(&row);
-    if (rc == WKIM_ENOTFOUND && !add.state)
-        return WKIM_OK;
-    if (rc == WKIM_ENOTFOUND) {
-        f = commands_new_record(&add);
-        rc = im_file_save(is, txn, add.id, NULL, &f);
+    if (add.state && (rc == WKIM_ENOTFOUND || is_stray)) {
+        const struct im_file f = commands_new_record(&add);
+
+        rc = im_file_save(is, txn, add.id, is_stray ? &before : NULL, &f);
     }
+    wk_buf_fini(&row);
+    if (rc == WKIM_ENOTFOUND)
+        return WKIM_OK;
     return rc == WKIM_OK && add.seq ? im_file_link(is, txn, &add.key, add.id, add.seq) : rc;
 }
 

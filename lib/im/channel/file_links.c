@@ -227,7 +227,7 @@ static bool links_admit(wkim_slice id, const struct im_file *f, const struct im_
 {
     const uint64_t written_ms = r->version ? r->updated_ms : r->timestamp_ms;
 
-    if (f->state > IM_FILE_ENDED)
+    if (f->state > IM_FILE_ENDED || im_file_is_stray(f))
         return false;
     if (origin == IM_FROM_PROOF)
         return true;

@@ -9,10 +9,10 @@ static int task_take_first(void *arg, wkim_slice key, wkim_slice uid)
     return out->oom ? WKIM_ENOMEM : 1;
 }
 
-int im_erasure_next(struct wk_store *store, struct wk_buf *uid)
+int im_erasure_next(struct wk_store *store, wkim_slice from, struct wk_buf *uid)
 {
     const int rc = wk_row_scan(store, IM_ERASURE_SLOT, IM_TABLE_ERASURE_QUEUE, wk_slice(NULL, 0),
-                               wk_slice(NULL, 0), task_take_first, uid);
+                               from, task_take_first, uid);
 
     return rc < 0 ? rc : WKIM_OK;
 }
@@ -23,8 +23,7 @@ static int task_write(struct im_slot *is, struct wk_txn *txn, wkim_slice uid,
     const uint32_t slot = wk_slot_id(is->slot);
     struct wk_buf key = WK_BUF_INIT;
 
-    wk_buf_u64(&key, e->started_ms);
-    wk_buf_bytes(&key, uid.p, uid.n);
+    im_erasure_queue_key(&key, uid, e->started_ms);
     wk_row_put(txn, slot, IM_TABLE_ERASURE, uid, row);
     if (e->finished_ms)
         wk_row_delete(txn, slot, IM_TABLE_ERASURE_QUEUE, wk_buf_slice(&key));

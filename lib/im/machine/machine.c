@@ -160,6 +160,20 @@ static void machine_work_start(struct im_slot *is)
         im_system_lead(is);
 }
 
+/* In a closed slot, an erasure waits for its effects in other slots, and for retention. */
+static void machine_work_follow_erasing(struct im_slot *is)
+{
+    const bool erases = im_restore_is_erasing(&is->restored.state);
+
+    if (erases && !is->restored.erases) {
+        im_outbox_recover(is);
+        im_keep_lead(is);
+    } else if (!erases && is->restored.erases) {
+        machine_work_stop(is);
+    }
+    is->restored.erases = erases;
+}
+
 /* What only a leader does ends.  Reads on other threads and calls under way go on with the state;
  * what they propose is refused by the slot. */
 static void machine_slot_unlead(void *user, struct wk_slot *slot)
@@ -226,6 +240,8 @@ static void machine_slot_lead(void *user, struct wk_slot *slot)
     im_kept_lead(is);
     if (!is->restored.paused)
         machine_work_start(is);
+    is->restored.erases = false;
+    machine_work_follow_erasing(is);
     im_restore_news_start(is);
 }
 
@@ -239,6 +255,7 @@ static bool machine_restore_applied(struct im_slot *is, const struct im_command 
         im_restore_close_clients(is);
     if (!closed && !is->restored.paused) /* It is the mark of a recovery. */
         im_heal_start(is);
+    machine_work_follow_erasing(is);
     if (closed == is->restored.paused)
         return true;
     is->restored.paused = closed;

@@ -59,8 +59,23 @@ static int files_find(struct search *s, uint64_t from, uint64_t to)
                            false, files_match, s);
 }
 
-/* A file of a hidden message is denied, unless its uploader has sent it again where the user can
- * see it.  Other people's messages do not count: they quote, or the user has sent the id. */
+/* Whether the uploader has sent the file where the user can see it.  Other people's messages do not
+ * count: they quote, or the user has sent the id. */
+static int files_find_sent(struct search *s, uint64_t first_seq, uint64_t last_seq)
+{
+    const uint64_t older = im_skips_back(&s->skips, last_seq, SCAN_MESSAGES);
+
+    s->uploader_only = true;
+    int rc = files_find(s, first_seq, last_seq);
+
+    if (rc == 0 && older >= first_seq)
+        rc = files_find(s, older + 1, last_seq);
+    if (rc < 0)
+        return rc;
+    return rc == FOUND ? WKIM_OK : WKIM_EDENIED;
+}
+
+/* A file of a hidden message is denied, unless it was sent again. */
 static int files_judge(struct search *s, uint64_t first_seq, uint64_t last_seq)
 {
     s->uploader_only = false;
@@ -68,12 +83,7 @@ static int files_judge(struct search *s, uint64_t first_seq, uint64_t last_seq)
 
     if (rc != FOUND)
         return rc == EXHAUSTED ? WKIM_EDENIED : rc;
-    s->uploader_only = true;
-    rc = files_find(s, first_seq, last_seq);
-    const uint64_t older = im_skips_back(&s->skips, last_seq, SCAN_MESSAGES);
-    if (rc == 0 && older >= first_seq)
-        rc = files_find(s, older + 1, last_seq);
-    return rc == FOUND ? WKIM_OK : rc < 0 ? rc : WKIM_EDENIED;
+    return files_find_sent(s, first_seq, last_seq);
 }
 
 /* Admits the file of a message that is hidden from the user but pinned. */
@@ -172,6 +182,30 @@ static int files_judge_record(struct reader *r, wkim_slice id, const struct im_f
 
 /* ---- requests -------------------------------------------------------------------------------- */
 
+/* Returns 1 if the file is newer than a backup that this slot was restored from, 0, or an error.
+ * After a repair, a missing record shows nothing like that. */
+static int files_may_be_stray(const struct im_slot *is, wkim_slice id)
+{
+    uint64_t epoch = 0;
+    int rc = WKIM_OK;
+
+    if (im_file_had_record(id))
+        rc = im_feed_epoch_get(wk_slot_store(is->slot), wk_slot_id(is->slot), &epoch);
+    return rc == WKIM_OK ? epoch != 0 : rc;
+}
+
+/* The message of a stray is lost, and may have been recalled.  Only a new one gives it links. */
+static int files_judge_stray(const struct reader *r, struct search *s)
+{
+    const uint64_t after_upload = im_file_upload_seq(s->id) + 1;
+    const uint64_t visible = r->first_seq > r->messages.bounds.first ? r->first_seq
+                                                                     : r->messages.bounds.first;
+    const int rc = files_find_sent(s, after_upload > visible ? after_upload : visible,
+                                   r->messages.bounds.last);
+
+    return rc == WKIM_EDENIED ? IM_FILE_HAS_ENDED : rc;
+}
+
 /* WKIM_OK, an enum im_file_refusal, or an error. */
 static int files_judge_id(struct reader *r, struct search *s, wkim_slice id)
 {
@@ -179,9 +213,14 @@ static int files_judge_id(struct reader *r, struct search *s, wkim_slice id)
     int rc =
         im_file_stored(wk_slot_store(r->is->slot), wk_slot_id(r->is->slot), id, &r->record, &f);
 
-    if (rc != WKIM_ENOTFOUND)
-        return rc == WKIM_OK ? files_judge_record(r, id, &f) : rc;
+    if (rc == WKIM_OK && !im_file_is_stray(&f))
+        return files_judge_record(r, id, &f);
+    if (rc != WKIM_OK && rc != WKIM_ENOTFOUND)
+        return rc;
     s->id = id;
+    rc = files_may_be_stray(r->is, id);
+    if (rc)
+        return rc < 0 ? rc : files_judge_stray(r, s);
     rc = files_judge(s, r->first_seq, r->messages.bounds.last);
     if (rc == WKIM_EDENIED)
         rc = files_judge_pinned(s, &r->messages, r->asked.uid, r->pinned_from, r->first_seq);
@@ -288,6 +327,8 @@ static void files_read_record(struct im_slot *is, struct wk_call *c)
 
     c->code = im_is_file_id(id) ? im_file_stored(wk_slot_store(is->slot), c->slot, id, &c->out, &f)
                                 : WKIM_EPROTO;
+    if (c->code == WKIM_ENOTFOUND && files_may_be_stray(is, id) > 0)
+        im_file_missing_encode(&c->out, &(struct im_file_missing){ .may_be_stray = true });
 }
 
 enum wk_call_result im_file_get_handle(struct im_slot *is, struct wk_call *c)

@@ -521,6 +521,8 @@ static int export_file(void *arg, const struct wk_browse_row *at)
 
     if (!im_is_file_id(at->key) || im_file_parse(&f, at->u.record) != WKIM_OK)
         return WKIM_ECORRUPT;
+    if (im_file_is_stray(&f))
+        return WKIM_OK;
     struct exported_file file = {
         e, { .kind = WK_ITEM_FILE_RECORD, .channel_type = f.key.type, .channel_id = f.key.id,
              .file_id = at->key, .content_type = f.content_type, .bytes = f.bytes,

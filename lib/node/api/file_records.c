@@ -189,7 +189,8 @@ static void records_fill_info(struct wk_api_call *a, struct wkim_reply *r)
 
     if (!info)
         return;
-    const uint8_t state = records_public_state(f.state);
+    const bool is_only_counted = im_file_is_stray(&f) && f.state == IM_FILE_UPLOADED;
+    const uint8_t state = is_only_counted ? WKIM_FILE_UNRECORDED : records_public_state(f.state);
 
     texts.oom = !wk_file_signing_init(&s, a->node);
     wk_buf_str(&texts, id);
@@ -224,6 +225,16 @@ int wkim_file_get(wkim_node *n, wkim_slice file_id, wkim_queue *q, uint64_t tag)
     return rc == WKIM_OK ? records_find(n, file_id, records_on_got, records_fill_info, q, tag) : rc;
 }
 
+/* A restore cannot count the strays of a bucket, so they have no record at all. */
+static bool records_is_deletable_stray(const struct wk_api_call *a)
+{
+    struct im_file_missing missing;
+
+    return a->call.code == WKIM_ENOTFOUND && wkim_node_level(a->node) >= IM_FILE_STRAY_LEVEL &&
+           im_file_missing_decode(&missing, wk_buf_slice(&a->call.out)) == WKIM_OK &&
+           missing.may_be_stray;
+}
+
 static void records_on_found(struct wk_call *c)
 {
     struct wk_api_call *a = WK_CONTAINER(c, struct wk_api_call, call);
@@ -231,6 +242,12 @@ static void records_on_found(struct wk_call *c)
 
     if (records_ask_next_slot(a))
         return;
+    if (records_is_deletable_stray(a)) {
+        im_file_add_encode(&request, &(struct im_file_add){ .id = wk_buf_slice(&a->text),
+                                                            .state = IM_FILE_DELETING });
+        wk_file_call_next(a, IM_FILE_ADD, c->slot, &request, wk_api_done);
+        return;
+    }
     if (c->code != WKIM_OK) {
         wk_api_done(c);
         return;

@@ -3,7 +3,6 @@
 
 #include <errno.h>
 #include <jansson.h>
-#include <limits.h>
 #include <poll.h>
 #include <pthread.h>
 #include <signal.h>
@@ -14,6 +13,7 @@
 #include <sys/stat.h>
 #include <time.h>
 #include <unistd.h>
+#include <wkim/backup_job.h>
 #include <wkim/remote.h>
 
 #define STREAM "/cluster/backup/stream"
@@ -22,12 +22,6 @@
 #define LOG_EVERY_S 10 /* progress, unless it goes to a terminal */
 #define MISSING_SHOWN 20
 #define EXIT_DAMAGED_FILES 3 /* check-backup: all can be restored but some attachments */
-/* wkim-backup sets this variable to "folder" or "restic".  It then reads two lines from SCRIPT_FD:
- * "saved" after the messages, and "ready FOLDER" after the attachments.  The backup counts only
- * if it answers with "stored" on standard input, which it does when all is in its final place.
- * check-backup writes the id of each missing attachment to SCRIPT_FD, one to a line. */
-#define SCRIPT_VARIABLE "WKIM_BACKUP_SCRIPT"
-#define SCRIPT_FD 4
 
 /* A thread shows progress and keeps the stream's lease while the main thread blocks. */
 struct watch {
@@ -36,8 +30,8 @@ struct watch {
     bool dedup;       /* a read may then have to wait for a pass over all data */
     sigset_t signals;
     const struct wk_options *o;
-    const char *script; /* NULL unless wkim-backup runs this */
-    json_t *opened;     /* the node's answer to the opening of the stream */
+    pthread_t thread;
+    json_t *opened; /* the node's answer to the opening of the stream */
 };
 
 static long long backup_number(const json_t *object, const char *name)
@@ -156,7 +150,6 @@ static int backup_fetch(void *user, const char *name, uint64_t offset, wkim_slic
     return rc == 0 ? WKIM_OK : WKIM_EIO;
 }
 
-/* Fetches the attachments from the node, unless `from` names their folder on this host. */
 static int backup_copy_files(const struct watch *w)
 {
     struct fetching f = {w, {.seconds = READ_S, .keeps = true}};
@@ -180,53 +173,33 @@ static int backup_copy_files(const struct watch *w)
     return rc != WKIM_OK;
 }
 
-/* restic reads the node's folder itself if this host has it. */
-static bool backup_is_left_to_restic(const struct watch *w, const char *folder)
+static int backup_read(const struct watch *w, uint64_t offset, struct wk_asked *chunk)
 {
-    char key[PATH_MAX];
+    char body[96];
 
-    (void)snprintf(key, sizeof(key), "%s/meta/key", folder);
-    return w->script && strcmp(w->script, "restic") == 0 && access(key, R_OK) == 0;
-}
-
-/* Does all that lies between the messages and the success.  `folder` is the node's, or NULL. */
-static int backup_finish(const struct watch *w, const char *folder)
-{
-    const bool has_files = w->o->files_to && folder && *folder;
-    const bool copies = has_files && !backup_is_left_to_restic(w, folder);
-    char line[16] = "";
-
-    if (w->script && (!freopen("/dev/null", "w", stdout) || dprintf(SCRIPT_FD, "saved\n") < 0))
-        return 1;
-    if (copies && backup_copy_files(w) != 0)
-        return 1;
-    if (!w->script)
-        return 0;
-    const char *saved = copies ? w->o->files_to : folder;
-
-    return dprintf(SCRIPT_FD, "ready %s\n", has_files ? saved : "") < 0 ||
-           read(STDIN_FILENO, line, sizeof(line) - 1) < 0 || strcmp(line, "stored\n") != 0;
+    (void)snprintf(body, sizeof(body), "{\"stream_id\":%lld,\"offset\":%llu}", w->stream,
+                   (unsigned long long)offset);
+    chunk->seconds = w->dedup ? 0 : READ_S;
+    return wk_ask_bytes(w->cfg, STREAM "/read", body, chunk);
 }
 
 static int backup_to_output(const struct watch *w, json_t **answer)
 {
-    struct wk_asked chunk = {.seconds = w->dedup ? 0 : READ_S};
+    struct wk_asked chunk = {0};
     unsigned long long offset = 0;
     const char *folder = json_string_value(json_object_get(w->opened, "files_dir"));
     char body[96];
     int rc;
 
     do {
-        (void)snprintf(body, sizeof(body), "{\"stream_id\":%lld,\"offset\":%llu}", w->stream,
-                       offset);
-        rc = wk_ask_bytes(w->cfg, STREAM "/read", body, &chunk);
+        rc = backup_read(w, offset, &chunk);
         if (rc == 0)
             rc = backup_write(w->cfg, &chunk);
         offset += chunk.n;
         free(chunk.text);
     } while (rc == 0 && chunk.n);
-    if (rc == 0)
-        rc = backup_finish(w, folder);
+    if (rc == 0 && w->o->files_to && folder && *folder)
+        rc = backup_copy_files(w);
     if (rc != 0) {
         json_decref(backup_tell(w, STREAM "/close"));
         return rc;
@@ -255,35 +228,41 @@ static int backup_to_folder(const struct watch *w, const char *name, json_t **an
     return rc;
 }
 
-static int backup_run(struct watch *w, const char *name, json_t **answer)
+static bool backup_watch_start(struct watch *w)
 {
-    pthread_t thread;
-
     (void)sigemptyset(&w->signals);
     (void)sigaddset(&w->signals, SIGINT);
     (void)sigaddset(&w->signals, SIGTERM);
     (void)sigaddset(&w->signals, SIGUSR1);
     (void)pthread_sigmask(SIG_BLOCK, &w->signals, NULL);
-    if (pthread_create(&thread, NULL, backup_watch, w) != 0) {
-        fprintf(stderr, "backup: cannot start a thread\n");
+    if (pthread_create(&w->thread, NULL, backup_watch, w) == 0)
+        return true;
+    fprintf(stderr, "backup: cannot start a thread\n");
+    return false;
+}
+
+static void backup_watch_stop(struct watch *w)
+{
+    (void)pthread_kill(w->thread, SIGUSR1);
+    (void)pthread_join(w->thread, NULL);
+    (void)pthread_sigmask(SIG_UNBLOCK, &w->signals, NULL);
+}
+
+static int backup_run(struct watch *w, const char *name, json_t **answer)
+{
+    if (!backup_watch_start(w))
         return 1;
-    }
     const int rc = w->stream ? backup_to_output(w, answer) : backup_to_folder(w, name, answer);
 
-    (void)pthread_kill(thread, SIGUSR1);
-    (void)pthread_join(thread, NULL);
+    backup_watch_stop(w);
     return rc;
 }
 
-static int backup_open_stream(struct watch *w)
+static int backup_open_stream(struct watch *w, bool with_files)
 {
     char path[80];
 
-    if (isatty(STDOUT_FILENO) || errno == EBADF) {
-        fprintf(stderr, "backup: redirect standard output to a file or a pipe\n");
-        return 1;
-    }
-    (void)snprintf(path, sizeof(path), STREAM "?dedup=%d&files=%d", w->dedup, !!w->o->files_to);
+    (void)snprintf(path, sizeof(path), STREAM "?dedup=%d&files=%d", w->dedup, with_files);
     const int rc = wk_ask(w->cfg, path, "{}", &w->opened);
 
     w->stream = backup_number(w->opened, "stream_id");
@@ -309,9 +288,15 @@ static void backup_tell_files(const json_t *answer)
 
 int wk_backup_command(const wkim_config *cfg, const struct wk_options *o)
 {
-    struct watch w = {.cfg = cfg, .dedup = o->dedup, .o = o, .script = getenv(SCRIPT_VARIABLE)};
+    struct watch w = {.cfg = cfg, .dedup = o->dedup, .o = o};
     json_t *answer = NULL;
-    int rc = strcmp(o->word, "-") == 0 ? backup_open_stream(&w) : 0;
+    const bool is_stream = strcmp(o->word, "-") == 0;
+
+    if (is_stream && (isatty(STDOUT_FILENO) || errno == EBADF)) {
+        fprintf(stderr, "backup: redirect standard output to a file or a pipe\n");
+        return 1;
+    }
+    int rc = is_stream ? backup_open_stream(&w, o->files_to != NULL) : 0;
 
     if (rc == 0)
         rc = backup_run(&w, o->word, &answer);
@@ -320,8 +305,10 @@ int wk_backup_command(const wkim_config *cfg, const struct wk_options *o)
     const long long all = backup_number(answer, "slot_count");
 
     if (rc == 0)
-        fprintf(w.stream ? stderr : stdout, "backup: %lld of %lld slots, %lld bytes%s%s\n", slots,
-                all, backup_number(answer, "bytes"), dir ? ", in " : "", dir ? dir : "");
+        fprintf(w.stream ? stderr : stdout,
+                "backup: %lld messages, %lld of %lld slots, %lld bytes%s%s\n",
+                backup_number(answer, "message_count"), slots, all, backup_number(answer, "bytes"),
+                dir ? ", in " : "", dir ? dir : "");
     if (rc == 0 && slots < all) {
         fprintf(stderr, "backup: incomplete: no node had the other slots\n");
         rc = !o->partial;
@@ -331,6 +318,110 @@ int wk_backup_command(const wkim_config *cfg, const struct wk_options *o)
     json_decref(w.opened);
     json_decref(answer);
     return rc < 0 ? 2 : rc;
+}
+
+/* The way of a wkim_backup_job to the node. */
+struct job {
+    struct watch w;
+    struct fetching files;
+    struct wk_asked chunk;
+    bool is_unanswered;
+};
+
+static int backup_job_open(void *user, int dedup, const char **files_dir)
+{
+    struct job *j = user;
+
+    j->w.dedup = dedup;
+    const int rc = backup_open_stream(&j->w, !j->w.o->no_files);
+    const char *folder = json_string_value(json_object_get(j->w.opened, "files_dir"));
+
+    *files_dir = folder && *folder ? folder : NULL;
+    j->is_unanswered = rc < 0;
+    return rc == 0 && backup_watch_start(&j->w) ? WKIM_OK : WKIM_EIO;
+}
+
+static int backup_job_read(void *user, uint64_t offset, wkim_slice *bytes)
+{
+    struct job *j = user;
+
+    free(j->chunk.text);
+    const int rc = backup_read(&j->w, offset, &j->chunk);
+
+    *bytes = (wkim_slice){(const uint8_t *)j->chunk.text, j->chunk.n};
+    j->is_unanswered = rc < 0;
+    return rc == 0 ? WKIM_OK : WKIM_EIO;
+}
+
+static int backup_job_fetch(void *user, const char *name, uint64_t offset, wkim_slice *bytes)
+{
+    return backup_fetch(&((struct job *)user)->files, name, offset, bytes);
+}
+
+static int backup_job_close(void *user, const char *error, const char *predecessor)
+{
+    struct job *j = user;
+    json_t *ask = json_pack("{sI sb}", "stream_id", (json_int_t)j->w.stream, "stored", !error);
+    json_t *answer = NULL;
+
+    /* A text that is no UTF-8 is left out. */
+    (void)json_object_set_new(ask, "error", json_string(error));
+    (void)json_object_set_new(ask, "predecessor", json_string(predecessor));
+    char *body = json_dumps(ask, 0);
+    const int rc = wk_ask(j->w.cfg, STREAM "/close", body ? body : "{}", &answer);
+
+    backup_watch_stop(&j->w);
+    backup_tell_files(answer);
+    json_decref(answer);
+    json_decref(ask);
+    free(body);
+    return rc == 0 ? WKIM_OK : WKIM_EIO;
+}
+
+static void backup_job_say(void *user, int is_warning, const char *line)
+{
+    (void)user;
+    fprintf(is_warning ? stderr : stdout, "wkim-backup: %s\n", line);
+    (void)fflush(stdout);
+}
+
+int wk_auto_backup_command(const wkim_config *cfg, const struct wk_options *o)
+{
+    struct job j = {.w = {.cfg = cfg, .o = o}, .files = {&j.w, {.seconds = READ_S, .keeps = true}}};
+    const wkim_backup_job job = {
+        .size = sizeof(job), .dir = o->word, .restic = o->restic ? o->restic_options : NULL,
+        .keep = o->keep, .no_files = o->no_files,
+        .reserve = (uint64_t)wkim_config_int(cfg, "storage.reserve"), .open = backup_job_open,
+        .read = backup_job_read, .fetch = backup_job_fetch, .close = backup_job_close,
+        .say = backup_job_say, .user = &j};
+    const char *unused;
+    int rc;
+
+    (void)umask(077);
+    if (!o->failed && (rc = wkim_backup_job_run(&job)) != WKIM_OK)
+        backup_job_say(NULL, true, wkim_last_error()->text);
+    if (o->failed && (rc = backup_job_open(&j, false, &unused)) == WKIM_OK)
+        rc = backup_job_close(&j, o->failed, NULL);
+    free(j.chunk.text);
+    free(j.files.chunk.text);
+    wk_ask_end(&j.files.chunk);
+    json_decref(j.w.opened);
+    return j.is_unanswered ? 2 : rc != WKIM_OK;
+}
+
+int wk_newest_backup_command(const struct wk_options *o)
+{
+    const wkim_backup_job job = {.size = sizeof(job), .dir = o->word,
+                                 .restic = o->restic ? o->restic_options : NULL};
+    char *name;
+
+    if (wkim_backup_job_newest(&job, &name) != WKIM_OK) {
+        backup_job_say(NULL, true, wkim_last_error()->text);
+        return 1;
+    }
+    printf("%s\n", name);
+    wkim_text_free(name);
+    return 0;
 }
 
 struct loading {
@@ -350,8 +441,6 @@ static void backup_note_missing(void *user, const char *id)
 {
     struct loading *l = user;
 
-    if (getenv(SCRIPT_VARIABLE))
-        (void)dprintf(SCRIPT_FD, "%s\n", id);
     if (l->n_missing < MISSING_SHOWN)
         (void)snprintf(l->missing[l->n_missing++], sizeof(l->missing[0]), "%s", id);
 }
@@ -425,6 +514,7 @@ int wk_restore_command(const wkim_config *cfg, const struct wk_options *o, const
         (void)strftime(when, sizeof(when), "%Y-%m-%d %H:%M:%S UTC", &tm);
     printf("%s: %s has all %u slots as of %s\n", command,
            node ? "the cluster" : data_dir ? data_dir : piped ? "the input" : dir, b.slots, when);
+    printf("%s: %llu messages\n", command, (unsigned long long)b.messages);
     backup_tell_restored(command, &files, &l);
     if (data_dir && !wk_process_warn_if_not_kept())
         printf("restore: start it as a node alone; empty nodes may then join it\n");

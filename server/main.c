@@ -115,6 +115,7 @@ static int main_run(struct server *s, int argc, char **argv)
     case WK_COMMAND_UPGRADE: return wk_upgrade(s->config);
     case WK_COMMAND_VERIFY: return wk_verify_command(s->config, o->merge);
     case WK_COMMAND_BACKUP: return wk_backup_command(s->config, o);
+    case WK_COMMAND_AUTO_BACKUP: return wk_auto_backup_command(s->config, o);
     case WK_COMMAND_RESTORE:
         return o->lost_files ? wk_restore_lost_files(s->config, o) : main_restore(s);
     case WK_COMMAND_CHECK_DATA:
@@ -174,6 +175,8 @@ int main(int argc, char **argv)
         return wk_init_command(&options);
     if (options.command == WK_COMMAND_HASH)
         return main_hash_password();
+    if (options.newest && options.command == WK_COMMAND_AUTO_BACKUP)
+        return wk_newest_backup_command(&options);
     if (options.command == WK_COMMAND_CHECK_BACKUP)
         return wk_restore_command(NULL, &options, NULL, NULL);
     const bool has_settings = options.config || options.n_sets; /* they may name files.dir */

@@ -66,6 +66,10 @@ static const struct {
     {"lost-files", 0, SWITCH(lost_files),
      "           restore: only bring back the attachments that the verdict calls lost"},
     {"quick", 0, SWITCH(quick), "           check-backup: do not read the attachments"},
+    {"restic", 0, SWITCH(restic),
+     "           auto-backup: into restic, which gets the options after --"},
+    {"newest", 0, SWITCH(newest), "           auto-backup: only print the backup to restore"},
+    {"failed", 0, TEXT(failed), "REASON     auto-backup: only tell the node that it has failed"},
     {"yes", 0, SWITCH(yes), "           proceed, recover: do not ask for confirmation"},
     {"ok-to-stop", 0, SWITCH(ok_to_stop),
      "           status: exit 0 only if every slot keeps serving when this node stops now"},
@@ -105,6 +109,8 @@ static const struct {
      "check the running node's tables and replicas now, in the background"},
     {"backup NAME", WK_COMMAND_BACKUP,
      "save the whole cluster in <backup.dir>/NAME, or with - to standard output"},
+    {"auto-backup ...", WK_COMMAND_AUTO_BACKUP,
+     "wkim-backup DIR KEEP: back up into DIR/auto-<time>, and keep the newest KEEP"},
     {"check-backup DIR", WK_COMMAND_CHECK_BACKUP,
      "verify a backup: a folder, a file, or - for standard input; exit 1 if it is unusable"},
     {"restore DIR", WK_COMMAND_RESTORE,
@@ -266,10 +272,44 @@ static int options_take_argument(struct wk_options *o, struct arguments *a, cons
     return 0;
 }
 
+static int options_bad_auto_backup(void)
+{
+    fprintf(stderr, "usage: wkim-backup DIR KEEP [--no-files] [OPTION]...   (KEEP: 1 to 999999)\n"
+                    "       wkim-backup --restic [--no-files] [OPTION]... [-- RESTIC-OPTION...]\n"
+                    "       wkim-backup --newest DIR\n"
+                    "       wkim-backup --newest --restic [-- RESTIC-OPTION...]\n"
+                    "       wkim-backup --failed REASON [OPTION]...\n");
+    return EXIT_USAGE_BAD;
+}
+
+static int options_take_dir_or_keep(struct wk_options *o, const char *arg)
+{
+    const size_t digits = strspn(arg, "0123456789");
+
+    if (!o->word && *arg)
+        o->word = arg;
+    else if (o->word && !o->keep && !arg[digits] && digits >= 1 && digits <= 6 && *arg != '0')
+        o->keep = (unsigned)strtoul(arg, NULL, 10);
+    else
+        return options_bad_auto_backup();
+    return 0;
+}
+
+static bool options_fit_auto_backup(const struct wk_options *o)
+{
+    if (o->failed)
+        return *o->failed && !o->word && !o->restic && !o->newest;
+    if (o->restic)
+        return !o->word;
+    return o->word && !*o->restic_options && (o->newest ? !o->keep : o->keep > 0);
+}
+
 static int options_take_word(struct wk_options *o, struct arguments *a, const char *arg)
 {
     if (*a->wanted)
         return options_take_argument(o, a, arg);
+    if (o->command == WK_COMMAND_AUTO_BACKUP)
+        return options_take_dir_or_keep(o, arg);
     if (o->command == WK_COMMAND_IMPORT)
         return options_take_folder(o->bundles, &o->n_bundles, arg);
     if (o->command == WK_COMMAND_INIT || o->command == WK_COMMAND_RECOVER)
@@ -295,6 +335,7 @@ static int options_check_command(const struct wk_options *o)
     const int on_folder = exports || o->command == WK_COMMAND_RESTORE ||
                           o->command == WK_COMMAND_CHECK_DATA ||
                           o->command == WK_COMMAND_REPAIR_DATA;
+    const int schedules = o->command == WK_COMMAND_AUTO_BACKUP;
     const int develops = o->command == WK_COMMAND_DEV;
     const int saves = o->command == WK_COMMAND_BACKUP, restores = o->command == WK_COMMAND_RESTORE;
     const struct {
@@ -322,7 +363,10 @@ static int options_check_command(const struct wk_options *o)
                {"--files-from", o->files_from != NULL,
                 (restores && !o->no_files) || o->command == WK_COMMAND_CHECK_BACKUP},
                {"--no-files", o->no_files,
-                exports || restores || (saves && !o->files && !o->files_to)},
+                exports || restores || schedules || (saves && !o->files && !o->files_to)},
+               {"--restic", o->restic, schedules},
+               {"--newest", o->newest, schedules},
+               {"--failed", o->failed != NULL, schedules},
                {"--lost-files", o->lost_files,
                 restores && !o->data && !o->online && !o->skip_seq && !o->no_files &&
                     !o->files_from},
@@ -348,11 +392,16 @@ int wk_options_parse(struct wk_options *o, int argc, char **argv)
 
     memset(o, 0, sizeof(*o));
     o->stop_timeout_s = 30;
+    o->restic_options = (const char *const *)argv + argc;
     for (int a = 1; a < argc; a++) {
         const char *arg = argv[a], *value;
         size_t i;
         int rc;
 
+        if (o->command == WK_COMMAND_AUTO_BACKUP && strcmp(arg, "--") == 0) {
+            o->restic_options = (const char *const *)argv + a + 1;
+            break;
+        }
         if (arg[0] != '-' || arg[1] == '\0') {
             rc = options_take_word(o, &arguments, arg);
             if (rc)
@@ -377,5 +426,7 @@ int wk_options_parse(struct wk_options *o, int argc, char **argv)
     }
     if (*arguments.wanted && o->command != WK_COMMAND_HELP)
         return options_report_missing(&arguments);
+    if (o->command == WK_COMMAND_AUTO_BACKUP && !options_fit_auto_backup(o))
+        return options_bad_auto_backup();
     return options_check_command(o);
 }

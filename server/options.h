@@ -23,6 +23,7 @@ enum wk_command {
     WK_COMMAND_UPGRADE,
     WK_COMMAND_VERIFY,
     WK_COMMAND_BACKUP,
+    WK_COMMAND_AUTO_BACKUP,
     WK_COMMAND_CHECK_BACKUP,
     WK_COMMAND_RESTORE,
     WK_COMMAND_HASH,
@@ -63,6 +64,9 @@ struct wk_options {
     int files, no_files;                          /* backup; also export and restore */
     int lost_files, quick;                        /* restore; check-backup */
     const char *files_to, *previous, *files_from; /* backup; restore.  NULL: not given */
+    int restic, newest;                           /* auto-backup, whose DIR is `word` */
+    unsigned keep;                                /* 0: not given */
+    const char *const *restic_options, *failed;   /* what follows "--"; a reason, or NULL */
     int yes;                                      /* proceed, recover */
     int online;                                   /* restore */
     const char *skip_seq;                         /* restore: digits; NULL: not given */

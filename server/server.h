@@ -77,6 +77,8 @@ bool wk_sample_add(const wkim_config *cfg);
 /* backup.c: exit codes.  Without data_dir and node, the backup is only checked.  cfg says where the
  * attachments go, and may be NULL. */
 int wk_backup_command(const wkim_config *cfg, const struct wk_options *o);
+int wk_auto_backup_command(const wkim_config *cfg, const struct wk_options *o); /* wkim-backup */
+int wk_newest_backup_command(const struct wk_options *o);
 int wk_restore_command(const wkim_config *cfg, const struct wk_options *o, const char *data_dir,
                        wkim_node *node);
 int wk_restore_online(const wkim_config *cfg, const struct wk_options *o);

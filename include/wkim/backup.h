@@ -22,6 +22,7 @@ typedef struct wkim_backup {
     uint64_t bytes;      /* of its files */
     uint32_t slots;      /* that it holds */
     uint32_t slot_count; /* that there are: cluster.slotCount */
+    uint64_t messages;   /* that it holds; 0 while it is still being read */
 } wkim_backup;
 WKIM_API const wkim_backup *wkim_reply_backup(const wkim_reply *r);
 /* Writes this node's file and the attachments into `dir`, which is made if it is missing; the node

@@ -11,7 +11,7 @@
 #define WK_BACKUP_INCOMPLETE "incomplete: the backup has %u of %u slots"
 
 struct wk_backup_head {
-    uint8_t cluster[WK_BACKUP_CLUSTER_BYTES]; /* zeros: a node alone */
+    uint8_t cluster[WK_BACKUP_CLUSTER_BYTES]; /* for a node alone, see wk_backup_head_set_node */
     uint64_t unix_ms;
     uint32_t slot_count;
     uint32_t replicas; /* the replica count; 0: not recorded */
@@ -21,9 +21,20 @@ struct wk_backup_head {
     uint64_t row_bytes; /* with dedup: of all frames, for progress */
 };
 uint32_t wk_backup_head_slots(const struct wk_backup_head *h); /* those that are not left out */
+/* A node alone has no cluster, so it names its data by a random number.  0: it is not known. */
+void wk_backup_head_set_node(struct wk_backup_head *h, uint64_t data_id);
+uint64_t wk_backup_head_id(const struct wk_backup_head *h); /* of this backup; never 0 */
+/* Whether both are known to be of one cluster, or of one node's data. */
+bool wk_backup_head_same_source(const struct wk_backup_head *x, const struct wk_backup_head *y);
+/* Whether `newer` is a later state of the same data, without a restore between them. */
+bool wk_backup_head_continues(const struct wk_backup_head *newer,
+                              const struct wk_backup_head *older);
+/* Reads from fd, which stays the caller's.  `name` is for messages. */
+int wk_backup_read_head(int fd, const char *name, struct wk_backup_head *out, wkim_error *err);
+uint64_t wk_backup_count_messages(uint8_t column, wkim_slice rows); /* of a wk_part */
 
 struct wk_backup_progress {
-    _Atomic uint64_t bytes;
+    _Atomic uint64_t bytes, messages;
     _Atomic uint32_t slots;
 };
 struct wk_backup_window {

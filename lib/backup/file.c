@@ -10,6 +10,8 @@
 #include "base/disk.h"
 #include "base/folder.h"
 #include "base/hash.h"
+#include "store/backend.h"
+#include "store/key.h"
 
 #define MAGIC WK_LIT("wkim backup 1")
 #define MAGIC_DEDUP WK_LIT("wkim backup 2")
@@ -25,6 +27,20 @@ uint32_t wk_backup_head_slots(const struct wk_backup_head *h)
     for (uint32_t i = 0; i < h->slot_count; i++)
         slots += h->applied[i].index != 0;
     return slots;
+}
+
+uint64_t wk_backup_count_messages(uint8_t column, wkim_slice rows)
+{
+    struct wk_cursor c = wk_cursor(rows);
+    uint64_t count = 0;
+
+    while (column == WK_COLUMN_MESSAGES && wk_cursor_left(&c) && !c.bad) {
+        const wkim_slice key = wk_cursor_str(&c);
+
+        (void)wk_cursor_str(&c);
+        count += key.n && key.p[0] == WK_TABLE_MESSAGE;
+    }
+    return count;
 }
 
 int wk_backup_errno(wkim_error *err, const char *path)
@@ -315,4 +331,11 @@ int wk_backup_file_attach(struct wk_backup_file *f, int fd, const char *name, wk
     const int rc = file_adopt(f, fcntl(fd, F_DUPFD_CLOEXEC, 0), "r", err);
 
     return rc == WKIM_OK ? file_read_head(f, err) : rc;
+}
+
+int wk_backup_file_take(struct wk_backup_file *f, FILE *stream, const char *name, wkim_error *err)
+{
+    snprintf(f->path, sizeof(f->path), "%s", name);
+    f->stream = stream;
+    return file_read_head(f, err);
 }

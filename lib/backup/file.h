@@ -31,6 +31,8 @@ int wk_backup_file_open(struct wk_backup_file *f, const char *dir, const char *n
                         wkim_error *err);
 /* As open, for what follows in fd, which stays the caller's.  `name` is for messages. */
 int wk_backup_file_attach(struct wk_backup_file *f, int fd, const char *name, wkim_error *err);
+/* The same for a stream, which becomes f's.  f must be all zeros. */
+int wk_backup_file_take(struct wk_backup_file *f, FILE *stream, const char *name, wkim_error *err);
 bool wk_backup_file_has_end(struct wk_backup_file *f); /* without reading what lies between */
 void wk_backup_file_close(struct wk_backup_file *f);
 int wk_backup_file_write_head(struct wk_backup_file *f, wkim_error *err);

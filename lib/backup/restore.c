@@ -34,6 +34,7 @@ struct restore {
     struct wk_backup_file file;
     struct wk_backup_head newest; /* of all files, slot by slot; the time of the oldest */
     uint64_t bytes;
+    uint64_t messages[WK_SLOT_COUNT_MAX], in_file[WK_SLOT_COUNT_MAX]; /* of the newest copy */
     struct wk_txn *txn;           /* NULL: nothing is written */
     const struct wk_backup_sink *sink;
     bool sinks;                   /* this pass gives its rows to the sink */
@@ -75,14 +76,12 @@ int wk_backup_restored_replicas(struct wk_store *store, uint32_t *count, wkim_er
 
 static int restore_compare_head(struct restore *r)
 {
-    static const uint8_t alone[WK_BACKUP_CLUSTER_BYTES];
     const struct wk_backup_head *h = &r->file.head;
     struct wk_backup_head *all = &r->newest;
 
     if (all->slot_count == 0)
         *all = *h;
-    else if (h->slot_count != all->slot_count || !memcmp(h->cluster, alone, sizeof(alone)) ||
-             memcmp(h->cluster, all->cluster, sizeof(alone)))
+    else if (h->slot_count != all->slot_count || !wk_backup_head_same_source(h, all))
         return wk_fail(r->err, WKIM_EINVAL, "%s is of another cluster than the files beside it",
                        r->file.path);
     if (h->level > all->level)
@@ -164,10 +163,11 @@ static int restore_rows(struct restore *r)
     if (c.bad || slot >= r->file.head.slot_count)
         return wk_backup_file_damaged(&r->file, r->err);
     const wkim_backup so_far = { sizeof(so_far), r->newest.unix_ms, r->bytes + r->file.bytes,
-                                 r->file.slots_read, r->newest.slot_count };
+                                 r->file.slots_read, r->newest.slot_count, 0 };
     if (r->progress)
         r->progress(r->user, &so_far, restore_writes(r));
     const wkim_slice rows = wk_cursor_rest(&c);
+    r->in_file[slot] += wk_backup_count_messages(nothing.column, rows);
     int rc = restore_note_state(r, nothing.column, rows);
     if (rc == WKIM_OK && (!restore_writes(r) || r->from == FROM_STREAM))
         rc = wk_restore_files_compare(&r->files, nothing.column, rows, r->err);
@@ -199,8 +199,12 @@ static int restore_file(struct restore *r, int rc)
         rc = restore_rows(r);
     if (rc == WKIM_OK && fgetc(f->stream) != EOF)
         rc = wk_backup_file_damaged(f, r->err);
-    for (uint32_t i = 0; rc == WKIM_OK && i < f->head.slot_count; i++)
+    for (uint32_t i = 0; rc == WKIM_OK && i < f->head.slot_count; i++) {
         r->written[i] |= restore_takes(r, i);
+        if (f->head.applied[i].index == r->newest.applied[i].index)
+            r->messages[i] = r->in_file[i];
+        r->in_file[i] = 0;
+    }
     r->bytes += f->bytes;
     wk_backup_file_close(f);
     return rc;
@@ -275,8 +279,12 @@ bool wk_backup_is_in(const char *dir)
 
 static wkim_backup restore_found(const struct restore *r)
 {
+    uint64_t messages = 0;
+
+    for (uint32_t i = 0; i < r->newest.slot_count; i++)
+        messages += r->messages[i];
     return (wkim_backup){ sizeof(wkim_backup), r->newest.unix_ms, r->bytes,
-                          wk_backup_head_slots(&r->newest), r->newest.slot_count };
+                          wk_backup_head_slots(&r->newest), r->newest.slot_count, messages };
 }
 
 int wk_backup_skim(const char *dir, wkim_backup *out, wkim_error *err)
@@ -346,6 +354,7 @@ static int restore_store(struct restore *r, const char *path)
     if (rc == WKIM_OK)
         rc = restore_pass(r);
     r->state.skip = restore_total_skip(r);
+    r->state.backup = wk_backup_head_id(&r->newest);
     if (r->newest.level < WK_LEVEL_FLOOR)
         r->newest.level = WK_LEVEL_FLOOR;
     if (rc == WKIM_OK)

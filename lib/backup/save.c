@@ -33,6 +33,7 @@ static int save_rows(void *user, uint32_t slot, const struct wk_part *p, wkim_er
     wk_buf_bytes(&s->file.frame, p->rows.p, p->rows.n);
     const int rc = wk_backup_file_write(&s->file, err);
     s->from->progress->bytes = s->file.bytes;
+    s->from->progress->messages += wk_backup_count_messages(p->column, wk_buf_slice(&p->rows));
     if (s->file.head.dedup)
         s->from->progress->slots = s->file.slots_read;
     return rc == WKIM_OK && s->file.bytes - s->synced >= SYNC_BYTES ? save_sync(s, err) : rc;

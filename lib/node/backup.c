@@ -2,6 +2,7 @@
  * into a file or hands them to the reader of a stream. */
 #include "node/reply.h"
 #include <stdio.h>
+#include <stdlib.h>
 #include "backup/file.h"
 #include "backup/files.h"
 #include "base/folder.h"
@@ -13,6 +14,8 @@
 
 #define CHUNK_BYTES (1u << 20)
 #define FAILED_MARK "BACKUP_FAILED" /* when a backup with files began that has not succeeded */
+#define PREDECESSOR_FILE "BACKUP_PREDECESSOR" /* a struct predecessor, as a line of text */
+#define PREDECESSOR_MS (UINT64_C(7) * 24 * 3600 * 1000)
 #define WAIT_MS 200
 #define TRIES 8 /* each avoids the damaged replicas that the earlier ones met */
 #define ID_MASK ((UINT64_C(1) << 53) - 1) /* exact as a JSON number */
@@ -36,7 +39,14 @@ struct job {
     struct wkim_queue *queue;
     uint64_t offset, lease_ms, heard_ms;
     bool at_end, closed, done;
+    char reader_error[200]; /* why the reader has cancelled the stream; may be empty */
     char dir[]; /* empty: a stream */
+};
+
+/* What the backup job has last said.  If later jobs ask other nodes, it ends after a while. */
+struct predecessor {
+    uint64_t told_ms;
+    char name[200]; /* empty: there is none */
 };
 
 struct wk_backups {
@@ -47,6 +57,7 @@ struct wk_backups {
     uint64_t failures, reserve;
     uint64_t failed_ms; /* when the latest failed backup with files began; 0: none */
     wkim_error failure; /* of that one */
+    struct predecessor predecessor;
 };
 
 /* ---- the call that waits; under the lock ----------------------------------------------------- */
@@ -207,6 +218,7 @@ static int backup_make_around_damage(struct job *j)
     for (int i = 1; i < TRIES && rc != WKIM_OK && j->gather.may_retry && !j->offset; i++) {
         wk_buf_clear(&j->chunk);
         j->progress.slots = 0;
+        j->progress.messages = 0;
         j->err = (wkim_error){ 0 };
         rc = backup_make(j);
     }
@@ -240,6 +252,19 @@ static bool backup_counts(const struct job *j)
            j->files.left_out != WKIM_LEFT_OUT_FOLDER;
 }
 
+static void backup_save_predecessor(struct job *j)
+{
+    char line[sizeof(j->all->predecessor.name) + 30];
+
+    pthread_mutex_lock(&j->all->lock);
+    const struct predecessor p = j->all->predecessor;
+
+    pthread_mutex_unlock(&j->all->lock);
+    (void)snprintf(line, sizeof(line), "%llu %s\n", (unsigned long long)p.told_ms, p.name);
+    if (p.told_ms)
+        (void)wk_folder_put(j->gather.node->data_dir, PREDECESSOR_FILE, wk_str(line));
+}
+
 /* The mark is written first, so that the verdict also shows a backup whose node was killed. */
 static int backup_make_whole(struct job *j, uint64_t began_ms)
 {
@@ -252,6 +277,11 @@ static int backup_make_whole(struct job *j, uint64_t began_ms)
     if (rc == WKIM_OK && *j->dir && j->source.root)
         rc = backup_save_files(j);
     wk_files_source_fini(&j->source);
+    if (rc != WKIM_OK && j->gather.cancelled && *j->reader_error) {
+        (void)wk_fail(&j->err, rc, "%s", j->reader_error);
+        (void)wk_mark_write(n->data_dir, FAILED_MARK, &began_ms, &(wkim_error){ 0 });
+    }
+    backup_save_predecessor(j);
     if (rc == WKIM_OK)
         j->files.left_out = backup_left_out(j);
     if (rc == WKIM_OK && backup_counts(j) && (j->with_files || j->all->failed_ms))
@@ -288,13 +318,14 @@ static void *backup_main(void *arg)
     pthread_mutex_lock(&j->all->lock);
     j->done = true;
     j->all->failures += !good;
-    if (j->with_files || (good && backup_counts(j))) {
+    if (j->with_files || *j->reader_error || (good && backup_counts(j))) {
         j->all->failed_ms = good ? 0 : began_ms;
         j->all->failure = j->err;
     }
     if (rc == WKIM_OK)
         WK_REPLY_ANSWER(j->reply, BACKUP, backup, .unix_ms = j->gather.head.unix_ms,
-                        .bytes = j->progress.bytes, .slots = slots, .slot_count = slot_count);
+                        .bytes = j->progress.bytes, .slots = slots, .slot_count = slot_count,
+                        .messages = j->progress.messages);
     if (rc == WKIM_OK)
         j->reply->u.backup_files.files = j->files;
     backup_answer(j, j->gather.cancelled ? WKIM_OK : rc, j->err.text);
@@ -507,6 +538,22 @@ int wkim_backup_stream_close(wkim_node *n, uint64_t id, int stored, wkim_queue *
     return backup_unlock(n, rc);
 }
 
+void wk_node_backup_note(wkim_node *n, uint64_t id, wkim_slice error, const wkim_slice *predecessor)
+{
+    if (backup_lock_stream(n, id) != WKIM_OK)
+        return;
+    struct predecessor *p = &n->backup->predecessor;
+    struct job *j = n->backup->job;
+
+    if (error.n)
+        (void)snprintf(j->reader_error, sizeof(j->reader_error), "%.*s", (int)error.n, error.p);
+    if (predecessor && (predecessor->n || *p->name)) {
+        p->told_ms = wk_clock_wall_ms(n->clock);
+        (void)snprintf(p->name, sizeof(p->name), "%.*s", (int)predecessor->n, predecessor->p);
+    }
+    (void)backup_unlock(n, WKIM_OK);
+}
+
 wkim_slice wkim_reply_backup_bytes(const wkim_reply *r)
 {
     return r && r->answer == WK_ANSWER_BACKUP_BYTES ? wk_buf_slice(&r->bytes) : WK_LIT("");
@@ -546,6 +593,34 @@ bool wk_node_backup_has_failed(const struct wkim_node *n, wkim_error *why)
     return failed;
 }
 
+bool wk_node_backup_has_predecessor(const struct wkim_node *n, char *name, size_t cap)
+{
+    if (!n->backup)
+        return false;
+    pthread_mutex_lock(&n->backup->lock);
+    const struct predecessor *p = &n->backup->predecessor;
+    const bool has = *p->name && n->backup->snapshots.good_ms < p->told_ms + PREDECESSOR_MS;
+
+    (void)snprintf(name, cap, "%s", p->name);
+    pthread_mutex_unlock(&n->backup->lock);
+    return has;
+}
+
+static void backup_load_predecessor(const char *data_dir, struct predecessor *p)
+{
+    struct wk_buf line = WK_BUF_INIT;
+    const bool has = wk_folder_get(data_dir, PREDECESSOR_FILE, &line);
+    char *name;
+
+    wk_buf_u8(&line, 0);
+    if (has && !line.oom) {
+        p->told_ms = strtoull((const char *)line.p, &name, 10);
+        name += *name == ' ';
+        (void)snprintf(p->name, sizeof(p->name), "%.*s", (int)strcspn(name, "\n"), name);
+    }
+    wk_buf_fini(&line);
+}
+
 int wk_node_backup_start(struct wkim_node *n)
 {
     if (n->world || n->backup)
@@ -556,6 +631,7 @@ int wk_node_backup_start(struct wkim_node *n)
     all->reserve = (uint64_t)wkim_config_int(n->cfg, "storage.reserve");
     if (wk_mark_read(n->data_dir, FAILED_MARK, &all->failed_ms, NULL) > 0)
         (void)wk_fail(&all->failure, WKIM_ESTOPPED, "it had not succeeded when the node ended");
+    backup_load_predecessor(n->data_dir, &all->predecessor);
     pthread_mutex_init(&all->lock, NULL);
     wk_cond_init(&all->wake);
     wk_snapshots_start(&all->snapshots, n);

@@ -2,6 +2,7 @@
 #include "control/control.h"
 #include "node/backup_source.h"
 #include "node/cluster.h"
+#include "node/data.h"
 #include "node/reply.h"
 
 #define LEADER_MS 10000  /* for an election, or for a link to come back */
@@ -9,6 +10,7 @@
 #define LAG_MS 30000     /* without another slot catching up */
 #define ANSWER_MS 60000  /* of a node with a slow disk */
 #define RELEASE_MS 5000
+#define DATA_ID_MARK "DATA_ID"
 #define POLL_MS 50
 #define LEADER_CALLS_MAX 256
 #define ROUND_SHIFT 16 /* a tag is the round, then a slot or node */
@@ -227,6 +229,20 @@ static int gather_replica_count(struct wk_gather *g, wkim_error *err)
     return rc;
 }
 
+/* Tells the data of a node alone from any that replaces it.  Returns 0 if it cannot be stored. */
+static uint64_t gather_data_id(const wkim_node *n)
+{
+    wkim_error ignored;
+    uint64_t id = 0;
+
+    if (wk_mark_read(n->data_dir, DATA_ID_MARK, &id, &ignored) != 0)
+        return id;
+    if (wk_random_bytes(&id, sizeof(id)) != WKIM_OK)
+        return 0;
+    id >>= 1;
+    return wk_mark_write(n->data_dir, DATA_ID_MARK, &id, &ignored) == WKIM_OK ? id : 0;
+}
+
 int wk_gather_begin(struct wk_gather *g, wkim_error *err)
 {
     struct wkim_node *n = g->node;
@@ -250,6 +266,8 @@ int wk_gather_begin(struct wk_gather *g, wkim_error *err)
         _Static_assert(sizeof(self.cluster) == sizeof(g->head.cluster), "ids of clusters");
         wk_control_self(n->control, &self);
         memcpy(g->head.cluster, self.cluster, sizeof(self.cluster));
+    } else {
+        wk_backup_head_set_node(&g->head, gather_data_id(n));
     }
     return gather_check(g) == WKIM_OK ? rc : WKIM_ESTOPPED;
 }

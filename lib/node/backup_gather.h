@@ -31,4 +31,9 @@ void wk_gather_end(struct wk_gather *g, bool good);
 /* backup.c: whether this node's latest backup with files has failed, and none has succeeded since
  * on any node.  Any thread. */
 bool wk_node_backup_has_failed(const struct wkim_node *n, wkim_error *why);
+/* Takes what the reader of a stream has found, before it closes that: why it has failed, and the
+ * name of the last backup of an earlier cluster.  That is empty for none, and NULL if unknown. */
+void wk_node_backup_note(wkim_node *n, uint64_t id, wkim_slice error,
+                         const wkim_slice *predecessor);
+bool wk_node_backup_has_predecessor(const struct wkim_node *n, char *name, size_t cap);
 #endif

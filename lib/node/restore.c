@@ -179,17 +179,10 @@ static int restore_clear(struct run *r)
     return rc;
 }
 
-static uint64_t restore_backup_id(const struct wk_backup_head *head)
-{
-    const uint64_t seed = wk_hash64(head->cluster, sizeof(head->cluster), head->unix_ms);
-
-    return wk_hash64(head->applied, head->slot_count * sizeof(*head->applied), seed) | 1;
-}
-
 static int restore_begin(void *user, const struct wk_backup_head *head)
 {
     struct run *r = user;
-    const uint64_t backup = restore_backup_id(head);
+    const uint64_t backup = wk_backup_head_id(head);
     int rc = restore_check(r, head);
 
     if (rc != WKIM_OK)

@@ -47,6 +47,7 @@ static void backup_made(struct wk_http_call *c, const wkim_reply *reply)
         return;
     wk_jsonbuf_init(&b);
     wk_jsonbuf_lit_u64(&b, "{\"bytes\":", made->bytes);
+    wk_jsonbuf_member_u64(&b, "message_count", made->messages);
     wk_jsonbuf_member_u64(&b, "slots", made->slots);
     wk_jsonbuf_member_u64(&b, "slot_count", made->slot_count);
     wk_jsonbuf_lit(&b, made->slots < made->slot_count ? ",\"complete\":false"

@@ -4,6 +4,7 @@
 #include "http/decode.h"
 #include "http/manager/respond.h"
 #include "http/route.h"
+#include "node/backup_gather.h"
 #include "node/files/dir.h"
 
 #include <wkim/backup.h>
@@ -13,14 +14,16 @@
 struct stream_body {
     uint64_t stream_id, offset;
     const json_t *stored;
-    wkim_slice name;
+    wkim_slice name, error, predecessor;
 };
 
 static const struct wk_field renew_fields[] = { WK_FIELD(struct stream_body, stream_id, U64) };
 static const struct wk_field read_fields[] = { WK_FIELD(struct stream_body, stream_id, U64),
                                                WK_FIELD(struct stream_body, offset, U64) };
 static const struct wk_field close_fields[] = { WK_FIELD(struct stream_body, stream_id, U64),
-                                                WK_FIELD(struct stream_body, stored, BOOL) };
+                                                WK_FIELD(struct stream_body, stored, BOOL),
+                                                WK_FIELD(struct stream_body, error, STR),
+                                                WK_FIELD(struct stream_body, predecessor, STR) };
 static const struct wk_field files_fields[] = { WK_FIELD(struct stream_body, stream_id, U64),
                                                 WK_FIELD(struct stream_body, name, STR),
                                                 WK_FIELD(struct stream_body, offset, U64) };
@@ -136,7 +139,8 @@ static void stream_closed(struct wk_http_call *c, const wkim_reply *reply)
     const uint32_t left_out = wkim_reply_backup_files(reply)->left_out;
 
     wk_respond(c->req, 200,
-               json_pack("{s:i, s:I, s:i, s:i, s:o*, s:o*}", "status", 200, "bytes",
+               json_pack("{s:i, s:I, s:I, s:i, s:i, s:o*, s:o*}", "status", 200,
+                         "message_count", (json_int_t)made->messages, "bytes",
                          (json_int_t)made->bytes, "slots", (int)made->slots, "slot_count",
                          (int)made->slot_count, "files_dir",
                          files && left_out ? wk_doc_text(wk_str(files)) : NULL, "bucket",
@@ -149,6 +153,8 @@ void wk_api_backup_close(struct wk_req *r)
 
     if (wk_decode_object(r, &wk_body_backup_close, &b) != WKIM_OK)
         return;
+    wk_node_backup_note(wk_req_node(r), b.stream_id, json_is_true(b.stored) ? WK_LIT("") : b.error,
+                        b.predecessor.p ? &b.predecessor : NULL);
     const int rc = wkim_backup_stream_close(wk_req_node(r), b.stream_id, json_is_true(b.stored),
                                             wk_req_queue(r), WKIM_TAG(&r->call));
 

@@ -503,10 +503,15 @@ static void checks_sleeping_limits(const wkim_node *n, long long id, json_t *lis
 static void checks_backup(const wkim_node *n, long long id, json_t *list)
 {
     wkim_error why;
+    char name[200];
 
     if (wk_node_backup_has_failed(n, &why))
         wk_problem_add(list, WK_PROBLEM_BACKUP_FAILED, id, 0,
                        "the last backup of node %lld has failed: %s", id, why.text);
+    if (wk_node_backup_has_predecessor(n, name, sizeof(name)))
+        wk_problem_add(list, WK_PROBLEM_BACKUP_PREDECESSOR, id, 0,
+                       "this cluster began empty, and the backup job of node %lld keeps the last "
+                       "backup of its predecessor: %s", id, name);
 }
 
 void wk_check_node(struct wk_monitor *m, const struct wk_status *s, const json_t *report,

@@ -1,4 +1,6 @@
 /* What the head of a backup says about where its data comes from. */
+#include <endian.h>
+
 #include "backup/file.h"
 #include "base/hash.h"
 #include "base/mem.h"

@@ -2,7 +2,7 @@
 # A name with a slash is a part of the room before it: it may also include that room's internal.h.
 # A folder without a layer of its own (http/api) belongs to the room above it.
 # A room includes only rooms listed here for it (all of a lower layer) and its own headers.
-ROOMS := base quota crypto raft wal shard peer proto store members bundle foreign loop session cluster backup control link config \
+ROOMS := base quota crypto raft wal shard peer proto store members bundle foreign loop session cluster backup backup/job control link config \
 	im im/channel im/owner im/records im/user im/conversation im/command im/deliver im/message im/event im/history im/holder im/feed im/update im/group im/import im/search im/push im/erasure im/people im/view im/remind im/machine \
 	hook node node/conn node/api node/files node/health node/offline net listen sim sim/api \
 	jwt config/load outbound remote registry plugin fulltext http http/api http/auth http/client http/health http/manager http/metrics http/transfer service
@@ -153,7 +153,7 @@ THIRD_base   := nmmintrin.h immintrin.h arm_neon.h jansson.h ftw.h utf8proc.h
 THIRD_crypto := openssl/* immintrin.h
 THIRD_proto  := jansson.h
 THIRD_hook   := jansson.h zlib.h
-THIRD_backup := snappy-c.h xxhash.h
+THIRD_backup := snappy-c.h jansson.h fnmatch.h xxhash.h
 THIRD_store  := rocksdb/c.h
 THIRD_cluster := sys/param.h
 THIRD_im/channel := sys/param.h

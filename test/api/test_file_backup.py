@@ -4,6 +4,7 @@ import os
 import pathlib
 import re
 import shutil
+import signal
 import subprocess
 import unittest
 
@@ -27,7 +28,10 @@ class WithBackups(test_file_dir.InFolder):
         return float(found[1])
 
     def shows_failure(self) -> bool:
-        return '"backup_failed"' in json.dumps(self.server.call("GET", "/cluster/health")[1])
+        return '"backup_failed"' in self.verdict()
+
+    def verdict(self) -> str:
+        return json.dumps(self.server.call("GET", "/cluster/health")[1])
 
     def send(self, data: bytes, content_type: str = "audio/ogg") -> str:
         file = self.ann.store(data, content_type)
@@ -232,6 +236,60 @@ class Whole(WithBackups):
         self.assertEqual([each.stat().st_uid for each in self.folder.rglob("*")], [1234] * 5)
 
 
+class Successors(WithBackups):
+    def night(self) -> str:
+        return self.run_tool("wkim-backup backups 2")
+
+    def newest(self, code: int = 0) -> str:
+        return self.shell("wkim-backup --newest backups", code).strip()
+
+    def test_a_cluster_that_began_empty_keeps_the_last_backup_of_its_predecessor(self) -> None:
+        self.start()
+        self.assertIn("No such file", self.newest(1))
+        lost, file = self.send(b"lost"), self.send(b"real")
+        self.assertIn("2 messages, 2 attachments", self.night())
+        (self.folder / lost).unlink()
+        self.night()
+        last_copy, last = self.backups()
+        self.assertEqual(self.newest(), str(last))
+
+        self.lose_everything()
+        self.start()
+        for _ in range(5):   # Its logs are now longer than the predecessor's.
+            self.send(b"new")
+        self.assertIn("5 messages", self.run_tool("wkim-server backup by-hand"))
+        for _ in range(3):
+            self.assertIn(f"kept {last}", self.night())
+        self.assertEqual(self.backups()[:-2], [last_copy, last])
+        self.assertRegex(self.newest(1), f"{self.backups()[-1].name}.*began empty.*{last.name}")
+        self.server.stop()
+        self.server.start()
+        srv.wait_for(lambda: '"backup_of_predecessor"' in self.verdict() and str(last) in self.verdict())
+
+        # A restore of the successor is no reason to let the predecessor go, but its own is.
+        for source, is_kept in (self.backups()[-1], True), (last, False):
+            self.lose_everything()
+            self.assertRegex(self.run_tool(f"wkim-server restore {source}"), f"restore: {5 if is_kept else 2} messages")
+            self.server.start()
+            self.assertEqual(f"kept {last}," in self.night(), is_kept)
+            self.assertEqual(last.exists(), is_kept)
+        self.assertEqual(self.backups()[:-2], [last_copy])
+        self.assertEqual(self.newest(), str(self.backups()[-1]))
+        self.assertNotIn("predecessor", self.verdict())
+        self.assert_serves(file, b"real")
+
+    def test_the_verdict_ends_when_the_backups_are_moved_away(self) -> None:
+        self.start()
+        self.night()
+        self.lose_everything()
+        self.start()
+        self.night()
+        srv.wait_for(lambda: "backup_of_predecessor" in self.verdict())
+        self.backups()[0].rename(self.dir / "backups/given-up")
+        self.night()
+        srv.wait_for(lambda: "backup_of_predecessor" not in self.verdict())
+
+
 class Failures(WithBackups):
     def setUp(self) -> None:
         super().setUp()
@@ -279,19 +337,30 @@ class Failures(WithBackups):
         self.shell("mount -o remount,size=8m backups")
         self.back_up()
 
-    def test_a_killed_script_never_counts(self) -> None:
-        """The script is killed at each program that it runs between the messages and its confirmation."""
+    def test_a_killed_job_never_counts(self) -> None:
+        """A pipe in place of the older backup holds the job between the messages and its confirmation."""
         self.back_up()
-        (self.dir / "bin").mkdir()
-        for step in "date", "mv", "sync":
-            fatal = self.dir / "bin" / step
-            fatal.write_text('#!/bin/sh\nkill -9 "$(cat pid)"\n')
-            fatal.chmod(0o755)
-            self.run_tool("echo $$ >pid; PATH=$PWD/bin:$PATH exec wkim-backup backups 1", -9)
-            fatal.unlink()
+        older = self.backups()[0] / "cluster.backup"
+        for how in signal.SIGTERM, signal.SIGKILL:
+            older.rename(self.dir / "saved")
+            os.mkfifo(older)
+            command = [srv.PROGRAM, "auto-backup", self.dir / "backups", "1", "-c", self.server.config]
+            with subprocess.Popen(command, stderr=subprocess.DEVNULL) as job, older.open("wb"):
+                self.assertIn("another backup", self.run_tool("wkim-backup backups 1", 1))
+                job.send_signal(how)
+                self.assertNotEqual(job.wait(60), 0)
+            (self.dir / "saved").rename(older)
             self.assert_failed()
-            subprocess.run(["flock", self.dir / "backups/.lock", "true"], timeout=60, check=True)
         self.back_up()
+
+    def test_a_backup_that_cannot_start_reaches_the_verdict(self) -> None:
+        (self.dir / "no-volume").touch()
+        for command, code, cause in (("no-volume/wkim 1", 1, "Not a directory"), ("no-volume/wkim 1 --no-files", 1, "Not a directory"),
+                                     ("--failed 'it is not mounted'", 0, "it is not mounted")):
+            self.back_up()
+            self.run_tool(f"wkim-backup {command}", code)
+            self.assert_failed()
+            srv.wait_for(lambda cause=cause: cause in self.verdict())
 
     def test_a_killed_node_shows_its_unfinished_backup(self) -> None:
         self.back_up()

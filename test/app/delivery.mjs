@@ -118,7 +118,7 @@ async function sending(check, open, uid) {
   });
   await check('the queue survives a reload: once, in order, and for its own user only', async () => {
     const store = asyncStore();
-    const saved = (n) => eventually(`${n} are saved`, () => JSON.parse([...store.items.values()][0] ?? '[]').length === n);
+    const saved = (n) => eventually(`${n} are saved`, () => JSON.parse([...store.items].find(([key]) => key.includes('unsent'))?.[1] ?? '[]').length === n);
     const [first, tab] = [await open('saver', true, { store }), await open('saver', true, { store, deviceFlag: 2 })];
     refusals.set('spam', 200);
     await settled(first, [await first.send('a', 1, 'spam')]);
@@ -144,7 +144,7 @@ async function sending(check, open, uid) {
     same([announced, again.acks[0].reasonCode, unsent(again)],
       [['newer', 'spam', 'unacknowledged', '你好 👍', 'other tab'], 200, ['spam']]);
     assert.ok(again.chat.resend(again.chat.unsent()[0]));
-    await eventually('the store is empty', () => !store.items.size);
+    await saved(0);
     assert.equal((await stored(again.uid, 'a')).at(-1), 'spam');
   });
   await check('a broken store is reported, and messages still go out', async () => {

@@ -49,6 +49,12 @@ export function releasedScript() {
   }
 }
 
+let loaded;
+// That adapter, as the option `release` of a tab.
+export const lastRelease = () => loaded ??= new Function(`${releasedScript()}; return released;`)();
+
+export const storeOf = (items = new Map()) => ({ items, getItem: (key) => items.get(key), setItem: (key, value) => items.set(key, value), removeItem: (key) => items.delete(key) });
+
 export const EXPIRED = { status: 403, body: 'Request has expired', header() {} };
 export const never = () => new Promise(() => {});
 let lastTimer, lastLimit;
@@ -168,9 +174,11 @@ export class Device {
   }
 
   // `limits` are the options of the cache; null opens a tab without one. `release` is another adapter, with its `cache`.
-  async open({ run = RUNS[1], limits = {}, release, ...options } = {}) {
+  // With `outbox`, the storage is passed as that option.
+  async open({ run = RUNS[1], limits = {}, release, outbox, ...options } = {}) {
     const token = await this.server.token(this.uid, 1);
-    const tab = Object.assign(new App(run, this.server), { paths: [], page: Object.assign(new EventTarget(), { hidden: false }) }, release);
+    const tab = Object.assign(new App(run, this.server), { paths: [], page: Object.assign(new EventTarget(), { hidden: false, defaultView: new EventTarget() }) }, release);
+    tab.asksBeforeLeaving = () => !tab.page.defaultView.dispatchEvent(new Event('beforeunload', { cancelable: true }));
     tab.hide = (hidden = true) => Object.assign(tab.page, { hidden }).dispatchEvent(new Event('visibilitychange'));
     const request = async ({ url, method, headers, body }, onAbort, onProgress, onReceived) => {
       const [limit, wait] = [lastTimer, new Wait()];
@@ -188,7 +196,8 @@ export class Device {
       return !link || link(wait, onReceived) ? whole : never();
     };
     this.tabs.push(tab);
-    return tab.install(this.uid, { listens: false, token: this.token ? () => this.token(token) : token, page: tab.page, platform: { request }, cache: limits ? tab.cache(this.storage(tab), limits) : undefined, ...options });
+    return tab.install(this.uid, { listens: false, token: this.token ? () => this.token(token) : token, page: tab.page, platform: { request }, cache: limits ? tab.cache(this.storage(tab), limits) : undefined,
+      outbox: outbox && this.storage(tab), ...options });
   }
 
   close(tab) {

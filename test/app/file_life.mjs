@@ -3,14 +3,14 @@
 import assert from 'node:assert/strict';
 import { eventually } from '../sdk/suite.mjs';
 import { RUNS, same } from './client.mjs';
-import { sendFile, show, wordsOf } from './device.mjs';
+import { sendFile, show, storeOf, wordsOf } from './device.mjs';
 
 const WEEK_MS = 7 * 86_400_000;
 const group = (id) => ({ channel_id: id, channel_type: 2 });
 const idIn = (url) => /\w{32}\/\w{32}\/\w{32}/.exec(url)[0];
 const statesOf = (tab) => Array.from(tab.chat.unsent(), (m) => tab.names.MessageStatus[m.status]);
 const fileKeys = (device) => [...device.items.keys()].filter((key) => /:(file|piece):/.test(key));
-const storeOf = (items = new Map()) => ({ items, getItem: (key) => items.get(key), setItem: (key, value) => items.set(key, value), removeItem: (key) => items.delete(key) });
+const rowsIn = ({ items }) => JSON.parse([...items].find(([key]) => key.includes('unsent'))?.[1] ?? '[]');
 
 async function aWeekLater(body) {
   const { now } = Date;
@@ -94,12 +94,12 @@ async function renewing({ check, deviceOf, becomes, storedBy, server }, { stateO
     const store = storeOf();
     const { device, tab, fileId } = await strand('copyless', { limits: null, store });
     await tab.send('copyless', 2, 'next');
-    await eventually('both are saved', () => JSON.parse([...store.items.values()][0] ?? '[]').length === 2);
+    await eventually('both are saved', () => rowsIn(store).length === 2);
     device.close(tab);
     await server.post('/file/delete', { file_id: fileId });
     await aWeekLater(async () => {
       const next = await device.open({ limits: null, store });
-      await becomes(async () => [await storedBy('copyless', 'copyless'), statesOf(next), next.errors, JSON.parse([...store.items.values()][0]).map(({ reason }) => reason)],
+      await becomes(async () => [await storedBy('copyless', 'copyless'), statesOf(next), next.errors, rowsIn(store).map(({ reason }) => reason)],
         [['next'], ['Fail'], ['file_ended'], [0]]);
       next.chat.unsent()[0].content.file = next.file('found');
       next.chat.resend(next.chat.unsent()[0]);

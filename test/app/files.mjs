@@ -35,7 +35,7 @@ async function silence({ check, deviceOf, becomes, storedBy }) {
       };
       await sendFile(tab, device.uid, 'photo');
       await tab.send(device.uid, 2, 'caption');
-      await becomes(() => storedBy(device.uid, device.uid), limits ? ['photo', 'caption'] : ['caption', 'photo']);
+      await becomes(() => storedBy(device.uid, device.uid), ['photo', 'caption']);
       same([aborted, urls.map((url) => urls.indexOf(url)), tab.errors], [true, [0, 0, 2], []]);
     });
   }
@@ -213,7 +213,7 @@ async function phones({ check, deviceOf, becomes, storedBy, bucket }) {
     return device.open(options);
   };
   const hasPhoto = () => [...bucket.objects].some(([key, bytes]) => bytes.equals(photo) && bucket.objects.delete(key));
-  await check("on a phone whose storage lacks remove, a photo is saved in pieces, and one that does not fit leaves nothing", async () => {
+  await check("on a phone whose storage lacks remove, a photo is saved in pieces, and one that does not fit leaves only its failed message", async () => {
     const device = await phone('phone');
     const tab = await device.open({ run: RUNS.find(({ bare }) => bare) });
     await attach(tab, 'phone', 'photo', fileOf(photo));
@@ -221,10 +221,11 @@ async function phones({ check, deviceOf, becomes, storedBy, bucket }) {
     const pieces = fileKeys(device);
     await attach(tab, 'phone', 'video', fileOf(bytesOf(3e6)));
     await tab.send('phone-b', 2, 'text');
-    await becomes(() => [tab.errors.includes('cache_failed'), fileKeys(device), device.holds('video'), device.holds('text')], [true, pieces, false, true]);
+    await becomes(() => [tab.errors.includes('cache_failed'), fileKeys(device), device.holds('video'), device.holds('text')], [true, pieces, true, true]);
     const next = await restart(device);
     await eventually('the photo has arrived whole', hasPhoto);
-    await becomes(async () => [await storedBy('phone', 'phone-b'), unsentOf(next), fileKeys(device), next.errors, tab.errors.at(-1)], [['text'], [], [], [], 'not_sent']);
+    await becomes(async () => [await storedBy('phone', 'phone-b'), statesOf(next), fileKeys(device), next.errors, tab.errors.at(-1)],
+      [['text'], [['video', 'Fail']], [], ['file_lost'], 'not_sent']);
   });
   await check("React Native's Blob, which only a FileReader can read, is saved and sent at the next start", async () => {
     const device = await phone('native');

@@ -9,10 +9,11 @@ import { isDeepStrictEqual, promisify } from 'node:util';
 import { Server, repository } from '../sdk/server.mjs';
 import { eventually, summary, test } from '../sdk/suite.mjs';
 import { RUNS, same } from './client.mjs';
-import { Device, EXPIRED, hang, mockBucket, never, sendFile, show, watchTimers, wordsOf } from './device.mjs';
+import { Device, EXPIRED, hang, mockBucket, never, sendFile, show, storeOf, watchTimers, wordsOf } from './device.mjs';
 import { fileLife } from './file_life.mjs';
 import { files } from './files.mjs';
 import { forwards } from './forwards.mjs';
+import { outbox } from './outbox.mjs';
 import { receipts } from './receipts.mjs';
 import { recovered } from './recovered.mjs';
 import { released } from './released.mjs';
@@ -254,7 +255,7 @@ async function sending() {
     const device = await deviceOf('behind');
     device.disconnect();
     const [first, second] = [await device.open({ limits: { maxOutboxBytes: 1024 } }), await device.open()];
-    await sendFile(first, 'behind', 'x'.repeat(2000));
+    await first.send('behind', 2, 'x'.repeat(2000));
     await first.send('behind', 2, 'earlier');
     await becomes(() => unsentOf(second), ['earlier']);
     await second.send('behind', 2, 'later');
@@ -292,7 +293,7 @@ async function sending() {
   await check('without a cache, a file waits for the network, and tabs with one store send and discard for each other', async () => {
     const device = await deviceOf('plain');
     const { items } = device;
-    const store = { getItem: (key) => items.get(key), setItem: (key, value) => items.set(key, value), removeItem: (key) => items.delete(key) };
+    const store = storeOf(items);
     const [stays, closes] = [await device.open({ limits: null, store }), await device.open({ limits: null, store })];
     await Promise.all([stays.synced(), closes.synced()]);
     device.disconnect();
@@ -329,7 +330,7 @@ async function sending() {
   await check("the store's messages are shown, discarded and sent although the cache's storage is forbidden", async () => {
     const device = await deviceOf('storeonly');
     const items = new Map();
-    const store = { getItem: (key) => items.get(key), setItem: (key, value) => items.set(key, value), removeItem: (key) => items.delete(key) };
+    const store = storeOf(items);
     device.disconnect();
     const first = await device.open({ limits: null, store });
     for (const words of ['one', 'discarded', 'two']) await first.send('storeonly', 2, words);
@@ -648,7 +649,7 @@ try {
   await copying();
   await sending();
   await files({ check, deviceOf, becomes, storedBy, history, server, bucket });
-  for (const part of [forwards, fileLife, receipts, waits, sight, released, recovered]) await part({ bucket, check, deviceOf, becomes, storedBy, history, server, say, change, visit, listOf, unreadOf });
+  for (const part of [outbox, forwards, fileLife, receipts, waits, sight, released, recovered]) await part({ bucket, check, deviceOf, becomes, storedBy, history, server, say, change, visit, listOf, unreadOf });
   await observing();
   for (let seed = Number(FIRST_SEED); seed < Number(FIRST_SEED) + Number(SEEDS); seed++) {
     await check(`a random model with tabs, reloads and faults, seed ${seed}`, () => model(seed));

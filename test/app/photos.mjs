@@ -122,8 +122,8 @@ async function preparing(page, check) {
         const result = await prepared(tagged[type](small, i + 1, [80, 40]));
         assert.deepEqual([result.size, result.colours], [i < 4 ? [80, 40] : [40, 80], colours], `orientation ${i + 1}`);
       }
-      const large = await prepared(tagged[type](await paint(type, [3200, 200], 'noise'), 6, [3200, 200]));
-      assert.deepEqual(large.size, [160, 2560]);
+      const large = await prepared(tagged[type](await paint(type, [2600, 1300], 'lines'), 6, [2600, 1300]));
+      assert.deepEqual(large.size, [1280, 2560]);
     });
   }
   await check('a screenshot stays sharp, and transparency and animation survive', async () => {

@@ -137,13 +137,12 @@ async function callbacks({ check, deviceOf, becomes, storedBy, server }) {
       const store = { getItem() {}, setItem() {}, removeItem() {}, [method]() {
         if (!hangs) return undefined;
         hangs = false;
-        queueMicrotask(hang);
         return never();
       } };
       const tab = await device.open({ limits: null, store });
       const errors = messagesOf(tab);
       await tab.acked(await tab.send(method, 2, 'hello'));
-      await becomes(() => errors[0], `no_answer: the store's \`${method}\` has not answered for 20 s`);
+      await becomes(() => errors[0], `no_answer: the store's \`${method}\` has not answered for 5 s`);
       // The lost write may still land, so the sign-out cannot promise an empty store.
       same(await tab.chat.signOut().then(() => 'empty', ({ code }) => code), method === 'getItem' ? 'empty' : 'no_answer');
     });

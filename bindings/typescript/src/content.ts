@@ -73,8 +73,8 @@ const pictureClasses = new WeakMap<object, Sdk['MessageImage']>();
 export function pictureClass({ MessageImage }: Sdk): Sdk['MessageImage'] {
   const known = pictureClasses.get(MessageImage) ?? class extends MessageImage {
     override encodeJSON(): ReturnType<wk.MessageImage['encodeJSON']> {
-      const { size, thumbnail, preview } = this.contentObj ?? {};
-      return Object.assign(super.encodeJSON(), { size, thumbnail, preview });
+      const { size, thumbnail, preview, name } = this.contentObj ?? {};
+      return Object.assign(super.encodeJSON(), { size, thumbnail, preview, name });
     }
   };
   pictureClasses.set(MessageImage, known);

@@ -2,7 +2,7 @@
 import type * as wk from 'wukongimjssdk';
 import type { Context } from './context.js';
 import type { Profiles } from './profiles.js';
-import type { Keeper, Saved, Store } from './saved.js';
+import type { Items } from './storage.js';
 import type { Sync } from './sync.js';
 import type { TimelineOptions } from './timeline.js';
 import type { Entry } from './window.js';
@@ -13,14 +13,10 @@ export interface Parts {
   profiles: Profiles;
   url: string;
   uid: string;
-  /** The app's `store`, whose messages the cache takes over. */
-  saved?: Saved;
 }
 
 /** Made by `cache` of 'wkim-client/cache'. */
 export interface Cache {
-  /** Takes what is unsaved when the page unloads, unless the app passes a `store`. */
-  readonly store?: Store;
   attach(parts: Parts): Device;
 }
 
@@ -51,7 +47,9 @@ export interface Unread {
 export interface Device {
   /** Resolves when what the storage has is shown, or when the storage has failed. */
   readonly loaded: Promise<void>;
-  readonly outbox: Keeper;
+  /** The outbox lies among these too, and removes them all at a sign-out. */
+  readonly items: Items;
+  readonly outboxLimits: { maxBytes: number; maxItemBytes: number };
   view(channel: wk.Channel, options: TimelineOptions, changed: () => void): CachedView;
   /** The update cursor of the channel's cached pages, if the history does not follow it yet. */
   cursor(channel: wk.Channel): Promise<string | undefined>;
@@ -62,6 +60,4 @@ export interface Device {
   /** These two give the result of `ask`, or what the device has if the server cannot be reached. */
   message(channel: wk.Channel, seq: number, ask: (tries?: number) => Promise<wk.Message | undefined>): Promise<wk.Message | undefined>;
   unread(ask: (tries?: number) => Promise<Unread>): Promise<Unread>;
-  /** Removes all that the device has of this user, and writes no more. */
-  clear(): Promise<void>;
 }

@@ -5,7 +5,7 @@ import { fromBase64 } from './bytes.js';
 import { isPicture, parseJson } from './content.js';
 import type { Context } from './context.js';
 import { FILE_ID, isForeign } from './file_ids.js';
-import { canCarry, showsUrl } from './file_life.js';
+import { showsUrl } from './file_life.js';
 import { type ChatDestination, contentFor, copyFile, copyOf } from './forwarding.js';
 import { fileLink } from './links.js';
 import { Canceller, type FileData } from './platform.js';
@@ -76,52 +76,4 @@ export async function editedPayload(context: Context, { channel, content: before
 
 export async function fileUrl(context: Context, channel: wk.Channel, fileId: string, name?: string): Promise<string> {
   return context.device ? context.device.fileUrl(channel, fileId, name) : (await fileLink(context, channel, fileId, name)).url;
-}
-
-/** An upload that fails together with the connection is repeated after the next connect. */
-async function uploadWhenOnline(context: Context, { channel, content }: wk.Message, packet: wk.SendPacket, canceller: Canceller,
-  onProgress?: (progress: number) => void): Promise<FileIds> {
-  const { preview } = standInsOf(context, channel, packet.payload);
-  const to = { channel, forMessage: canCarry(packet) && showsUrl(content, ANY_ID), isPicture: isPicture(context.sdk, content) };
-  for (;;) {
-    try {
-      return await uploadAll(context, to, content.file, preview, canceller, onProgress);
-    } catch (error) {
-      const offline = error instanceof ApiError && error.temporary && !context.im.connectManager.connected() && !context.closed;
-      if (!offline) throw error;
-    }
-    await new Promise<void>((done) => {
-      const stop = context.on('connection', ({ state }) => state === 'online' && done(stop()));
-    });
-  }
-}
-
-export function uploadTask(context: Context, message: wk.Message, onProgress?: (progress: number) => void): wk.MessageTask {
-  const { sdk: { MessageTask, MessageStatus, TaskStatus }, im: { chatManager: { sendingQueues } } } = context;
-  const task = new MessageTask(message);
-  const packet = sendingQueues.get(message.clientSeq) as wk.SendPacket;
-  const canceller = new Canceller();
-  // The message stays out of the queue until it has its file.
-  sendingQueues.delete(message.clientSeq);
-  task.progress = () => (task.status === TaskStatus.success ? 1 : 0);
-  task.cancel = () => canceller.cancel(new Error('the upload was cancelled'));
-  task.start = async () => {
-    task.status = TaskStatus.processing;
-    try {
-      const { content } = message;
-      const { url, preview } = await uploadWhenOnline(context, message, packet, canceller, onProgress);
-      content.url = content.remoteUrl = url;
-      if (preview !== undefined && content.contentObj) content.contentObj.preview = preview;
-      if (canceller.reason) throw canceller.reason;
-      if (!context.closed) sendingQueues.set(message.clientSeq, packet);
-      task.status = TaskStatus.success;
-    } catch (error) {
-      message.status = MessageStatus.Fail;
-      task.status = canceller.reason ? TaskStatus.cancel : TaskStatus.fail;
-      context.notify(context.outbox, message);
-      if (!canceller.reason) context.emit('error', error);
-    }
-    task.update();
-  };
-  return task;
 }

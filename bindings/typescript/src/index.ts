@@ -12,11 +12,15 @@ import { type FileListOptions, type FilePage, listFiles } from './file_list.js';
 import { editedPayload, fileUrl, upload } from './files.js';
 import { Groups } from './groups.js';
 import { Liveness } from './liveness.js';
+import { mayHaveLocation } from './locations.js';
 import { Media, type MediaElement, type MediaOptions } from './media.js';
 import { type MessageRow, toMessage } from './messages.js';
 import { Observe } from './observe.js';
+import { openOutbox } from './outbox/index.js';
+import type { Outbox } from './outbox/outbox.js';
+import type { Store } from './outbox/store.js';
 import { People } from './people.js';
-import { SIDE_MAX, preparePicture } from './pictures.js';
+import { preparePicture } from './pictures.js';
 import type { FileData } from './platform.js';
 import { PREVIEW_BYTES_MIN, hideBlocked } from './previews.js';
 import { type ChannelProfile, Profiles } from './profiles.js';
@@ -24,13 +28,13 @@ import { PushRegistrations } from './push.js';
 import { installReceiving } from './receiving.js';
 import { Replies } from './replies.js';
 import { Rooms } from './rooms.js';
-import { Saved, type Store, scopeOf } from './saved.js';
 import { Sending } from './sending.js';
 import { recallFrom } from './spam.js';
 import { checkSpelling } from './spelling.js';
 import { RoomStatuses } from './status.js';
+import { type DeviceStorage, checkStorage, scopeOf } from './storage.js';
 import { Sync } from './sync.js';
-import { keepRoot, replySetting } from './threads.js';
+import { type ThreadMessage, keepRoot, replySetting } from './threads.js';
 import { BYTES_MAX, Timeline, type TimelineOptions, checkInteger } from './timeline.js';
 import { Typing } from './typing.js';
 
@@ -57,8 +61,10 @@ export interface Options extends ApiOptions {
   profile?: (channel: wk.Channel) => Profile | Promise<Profile>;
   /** Also fetch stored commands after each connect. This acknowledges them for all of the user's devices. */
   commands?: boolean;
-  /** Keeps unsent messages across a reload, separately for each `url` and `uid`. A cache in `indexedDb()` defaults it to `localStorage`. */
+  /** Keeps unsent messages across a reload, without their files. An `outbox` or `cache` in `indexedDb()` defaults it to `localStorage`. */
   store?: Store;
+  /** Keeps unsent messages with their files, as in `indexedDb()`. A `cache` does that itself. */
+  outbox?: DeviceStorage;
   /** A blocked person's message is neither a conversation's preview nor a mention. It is also the default for timelines. */
   hideBlocked?: boolean;
   /** A conversation's last message that has more bytes is shortened, and has `truncated`. At least 1024; by default it is whole. */
@@ -70,7 +76,7 @@ export interface Options extends ApiOptions {
 }
 
 /** An anonymous viewer, who can watch live rooms and nothing else. */
-export interface VisitorOptions extends Omit<Options, 'uid' | 'token' | 'commands' | 'store' | 'cache'> {
+export interface VisitorOptions extends Omit<Options, 'uid' | 'token' | 'commands' | 'store' | 'outbox' | 'cache'> {
   visitor: true;
   /** It has to end in `customerService.visitorsSuffix`. The default is random, and ends in "___vstr". */
   uid?: string;
@@ -95,7 +101,9 @@ const installed = new WeakMap<wk.WKSDK, Chat>();
 /** Fills in the SDK's providers and connects. The SDK is a singleton, so an earlier chat is closed. */
 export function install(sdk: Sdk, options: Options | VisitorOptions): Chat {
   const im = sdk.WKSDK.shared();
-  const { cache } = options as Options;
+  const { cache, outbox } = options as Options;
+  if (outbox) checkStorage(outbox);
+  if (outbox && cache) throw new TypeError('a cache keeps the outbox itself, so pass only one of the options cache and outbox');
   if (cache && typeof cache.attach !== 'function') throw new TypeError("the option cache takes the result of cache(storage), from 'wkim-client/cache'");
   if (cache && (options as VisitorOptions).visitor) throw new TypeError('a visitor has no chats to keep, and so takes no cache');
   if (options.previewBytes !== undefined) checkInteger('previewBytes', options.previewBytes, PREVIEW_BYTES_MIN, BYTES_MAX);
@@ -118,7 +126,7 @@ class Chat {
   /** The content class for files: `new chat.MessageFile(file, name)`. */
   readonly MessageFile: MessageFileClass;
   private readonly context: Context;
-  private readonly saved?: Saved;
+  private readonly outbox?: Outbox;
   private readonly connection: Connection;
   private readonly sync: Sync;
   private readonly sending: Sending;
@@ -143,14 +151,14 @@ class Chat {
     this.connection = new Connection(this.context, new Liveness(this.context, () => this.sending.bytesOnWire), options.wsUrl);
     const { url, uid } = options;
     this.push = new PushRegistrations(this.context, scopeOf(url, uid));
-    const store = options.store ?? options.cache?.store;
-    this.saved = store && new Saved(this.context, store, url, uid);
-    this.context.device = options.cache?.attach({ context: this.context, sync: this.sync, profiles: this.profiles, url, uid, saved: this.saved });
+    this.context.device = options.cache?.attach({ context: this.context, sync: this.sync, profiles: this.profiles, url, uid });
+    this.outbox = openOutbox(this.context, options);
+    this.sync.pollListeners.push(() => void this.outbox?.refresh()); // A tab may have died before it could tell of a message.
     this.sending = new Sending(this.context, (message) => {
       this.context.streams.attachSent(message);
       this.sync.history.note(message);
       this.sync.conversations.stored(message);
-    }, this.context.device?.outbox ?? this.saved);
+    }, this.outbox);
     this.context.outbox.push((message) => this.sync.conversations.withdraw(message, () => this.unsent(message.channel)));
     this.signals = new Typing(this.context); // after Sending, which must not see its SENDACKs
     this.channels = new Channels(this.context, this.sync, this.profiles, options.profile);
@@ -192,11 +200,11 @@ class Chat {
 
   /** Closes the chat, and removes the user's cache, saved messages and this device's push registrations. Rejects if any may have stayed. */
   async signOut(): Promise<void> {
-    const removals = [this.context.device?.clear(), this.saved?.clear()];
+    const removals = this.outbox?.clear() ?? [];
     this.close();
     removals.push(this.push.removeAll());
     // An app may reload the page as soon as this settles, so one failure must not end the wait for the others.
-    await Promise.all(removals.map((removal) => removal?.catch(() => undefined)));
+    await Promise.all(removals.map((removal) => removal.catch(() => undefined)));
     await Promise.all(removals);
   }
 
@@ -213,6 +221,17 @@ class Chat {
   /** The messages that wait or have failed, oldest first. */
   unsent(channel?: wk.Channel): wk.Message[] {
     return this.sending.list(channel);
+  }
+
+  /** Queues a content behind these messages of one chat, as the SDK's `send` does. It fails unless they have all been stored. */
+  async sendCaption(files: wk.Message | wk.Message[], content: wk.MessageContent): Promise<wk.Message> {
+    const all: ThreadMessage[] = Array.isArray(files) ? files : [files];
+    if (!all.length || !all.every((one) => one?.clientMsgNo && one.channel.isEqual(all[0].channel))) {
+      throw new TypeError('sendCaption takes the messages that `send` has returned, all of one chat');
+    }
+    this.context.checkOpen();
+    const [{ channel, rootSeq }, setting] = [all[0], new this.context.sdk.Setting()];
+    return this.sending.after(all, () => this.im.chatManager.send(content, channel, rootSeq ? replySetting(setting, rootSeq) : setting));
   }
 
   /** Queues a failed message again, with the same client_msg_no. Returns false for any other message. */
@@ -386,12 +405,17 @@ class Chat {
     return listFiles(this.context, this.replies, channel, options);
   }
 
-  /** A content to send: the picture upright, at most `maxSide` pixels long and without metadata. Rejects with `cannot_decode`. */
+  /** A content to send: the picture upright, shrunk and without metadata. Rejects with `cannot_decode`. */
   async preparePicture(file: FileData, options: { maxSide?: number } = {}): Promise<wk.MessageImage> {
-    const { maxSide = SIDE_MAX } = options;
+    const { maxSide } = options;
     checkSpelling(options, ['maxSide']);
-    checkInteger('maxSide', maxSide, 1, 16_384);
+    if (maxSide !== undefined) checkInteger('maxSide', maxSide, 1, 16_384);
     return preparePicture(this.context.sdk, file, maxSide);
+  }
+
+  /** Whether the file, sent as it is, may say where it was made. That holds for any picture, and for a video that has a position. */
+  mayHaveLocation(file: FileData): Promise<boolean> {
+    return mayHaveLocation(file);
   }
 
   /** Shows a message's file in an <img>, <video> or <audio> once that is near the screen. Returns a function that stops it. */

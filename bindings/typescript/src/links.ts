@@ -6,7 +6,7 @@ import type { Context } from './context.js';
 import { FILE_ID } from './file_ids.js';
 import type { Link } from './profiles.js';
 
-const IDS_MAX = 100; // of the server
+const [IDS_MAX, NAME_BYTES_MAX] = [100, 1024]; // of the server
 
 interface Wanted {
   channel: wk.Channel;
@@ -16,6 +16,14 @@ interface Wanted {
 }
 
 const batches = new WeakMap<Context, Batch<Wanted, Promise<Link>>>();
+
+/** A name that is too long loses what stands before its ending. Half of a surrogate pair has no UTF-8. */
+function fitting(name: string): string {
+  const characters = [...name.replace(/[\ud800-\udfff]/gu, '\ufffd')];
+  const ending = characters.splice(characters.length - (/\.\w{1,10}$/.exec(name)?.[0].length ?? 0)).join('');
+  let bytes = ending.length;
+  return characters.filter((one) => (bytes += unescape(encodeURIComponent(one)).length) <= NAME_BYTES_MAX).join('') + ending;
+}
 
 /** The server refuses a whole request because of one file, so each is then asked for alone. */
 function ask(context: Context, group: Wanted[]): Promise<Link>[] {
@@ -42,7 +50,7 @@ function askAll(context: Context, all: Wanted[]): Promise<Link>[] {
 // Senders choose the text of a payload, so anything but a file id is refused.
 export async function fileLink(context: Context, channel: wk.Channel, fileId: string, name?: string, tries?: number): Promise<Link> {
   if (!FILE_ID.test(fileId)) throw new ApiError(400, 'invalid_request', 'this is not a file id');
-  const wanted = { channel, fileId, name, tries };
+  const wanted = { channel, fileId, name: typeof name === 'string' ? fitting(name) : undefined, tries };
   if (!channel) return ask(context, [wanted])[0]; // The server takes that for an avatar.
   const batch = batches.get(context) ?? new Batch(IDS_MAX, async (all: Wanted[]) => askAll(context, all));
   batches.set(context, batch);

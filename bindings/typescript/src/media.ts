@@ -278,7 +278,7 @@ class Player extends View<HTMLMediaElement> {
 
   protected async load(attempt: Canceller): Promise<void> {
     const { context, element, message: { channel, content } } = this;
-    const { url, expires_at: expiresAt } = this.local ? { url: this.local, expires_at: Infinity } : await fileLink(context, channel, content.url);
+    const { url, expires_at: expiresAt } = this.local ? { url: this.local, expires_at: Infinity } : await fileLink(context, channel, content.url, content.name);
     if (attempt.reason) return;
     const { currentTime, playbackRate } = element;
     // With a wrong clock, a new link would seem to have expired, and would be replaced again and again.

@@ -14,7 +14,7 @@ import type { QueuedUpload } from './uploads.js';
 
 /** The states that can follow each state. */
 const NEXT = {
-  /** It has no place in the queue, for example while its file is uploaded and later messages may pass. */
+  /** It has no place in the queue yet, or an upload task of the app's own is at work. */
   aside: ['queued', 'failed', 'ended'],
   /** It waits behind another message of its chat. */
   queued: ['due', 'failed', 'ended'],
@@ -45,6 +45,8 @@ export class Outgoing {
   reason?: number;
   /** Set if its payload waits for file ids while it has its place in the queue. */
   upload?: QueuedUpload;
+  /** For a caption, the client_msg_no of each of its files that is not known to be stored. It is sent only when none is left. */
+  needs?: string[];
   /** It has not been stored, and its file may have ended at any time, so the server is asked first. */
   doubtsFile = false;
   /** How much of its file this tab has sent. */
@@ -83,6 +85,8 @@ function laneOf({ packet }: Outgoing): string {
 export class Queue {
   /** The size of the messages that wait for their SENDACK. */
   bytesOnWire = 0;
+  /** Those that have `needs`. They leave this set when they end. */
+  readonly captions = new Set<Outgoing>();
   /** By client_seq, oldest first. The other collections are indexes of this one. */
   private readonly records = new Map<number, Outgoing>();
   private readonly byLane = new Map<string, Outgoing[]>();
@@ -100,6 +104,10 @@ export class Queue {
   /** In the order in which they failed. */
   get failed(): ReadonlySet<Outgoing> {
     return this.failures;
+  }
+
+  get size(): number {
+    return this.records.size;
   }
 
   get(clientSeq: number): Outgoing | undefined {
@@ -154,6 +162,7 @@ export class Queue {
     if (state === 'failed') this.failures.add(one);
     else this.failures.delete(one);
     if (state === 'ended') this.records.delete(one.packet.clientSeq);
+    if (state === 'ended') this.captions.delete(one);
     if (wasInLane && (state === 'queued' || !one.inLane)) this.release(one.packet);
     if (wasInLane && !one.inLane) this.leaveLane(one);
     return () => one.moves === moves;
@@ -173,7 +182,7 @@ export class Queue {
       one.state = 'ended';
       one.moves++;
     }
-    for (const all of [this.records, this.byLane, this.sendable, this.failures]) all.clear();
+    for (const all of [this.records, this.byLane, this.sendable, this.failures, this.captions]) all.clear();
   }
 
   private stopWaiting(one: Outgoing): void {

@@ -15,7 +15,7 @@ export interface Stripped {
 }
 
 const ORIENTATION_TAG = 0x112;
-const [APP0, APP1, APP2, APP14, APP15, COMMENT, SCAN, END] = [0xe0, 0xe1, 0xe2, 0xee, 0xef, 0xfe, 0xda, 0xd9];
+const [FRAME, RESTART, START, END, SCAN, APP0, APP1, APP2, APP14] = [0xc0, 0xd0, 0xd8, 0xd9, 0xda, 0xe0, 0xe1, 0xe2, 0xee];
 const JFIF_BYTES = 18; // without a thumbnail
 const PNG_CHUNKS = ['IHDR', 'PLTE', 'IDAT', 'IEND', 'tRNS', 'gAMA', 'cHRM', 'sRGB', 'iCCP', 'sBIT', 'cICP', 'acTL', 'fcTL', 'fdAT'];
 const WEBP_CHUNKS = ['VP8X', 'ICCP', 'ANIM', 'ANMF', 'ALPH', 'VP8 ', 'VP8L'];
@@ -41,11 +41,11 @@ function orientationIn(exif: Uint8Array): number {
   return 1;
 }
 
-/** A scan's data runs up to the next marker that is neither an escaped 0xff nor a restart. */
+/** A scan's data runs up to the next marker that is neither an escaped 0xff nor a restart. Any marker may follow fill bytes of 0xff. */
 function endOfScan(bytes: Uint8Array, from: number): number {
   for (let at = bytes.indexOf(0xff, from); at >= 0; at = bytes.indexOf(0xff, at + 1)) {
     const next = bytes[at + 1];
-    if (next && (next < 0xd0 || next > 0xd7)) return at;
+    if (next && next !== 0xff && (next < RESTART || next >= START)) return at;
   }
   return bytes.length;
 }
@@ -55,7 +55,7 @@ function jpegNeeds(segment: Uint8Array): boolean {
   if (marker === APP0) return hasAt(segment, 4, 'JFIF\0') && segment.length === JFIF_BYTES;
   if (marker === APP2) return hasAt(segment, 4, 'ICC_PROFILE\0');
   if (marker === APP14) return hasAt(segment, 4, 'Adobe');
-  return marker < APP0 || (marker > APP15 && marker !== COMMENT);
+  return marker < APP0;
 }
 
 function stripJpeg(bytes: Uint8Array): Stripped | undefined {
@@ -64,8 +64,9 @@ function stripJpeg(bytes: Uint8Array): Stripped | undefined {
   for (let at = 2; at < bytes.length;) {
     while (bytes[at] === 0xff && bytes[at + 1] === 0xff) at++;
     const marker = bytes[at + 1];
-    if (bytes[at] !== 0xff) return undefined;
-    if (marker === END) break;
+    const isSegment = marker >= FRAME && (marker < RESTART || marker >= SCAN);
+    if (bytes[at] === 0xff && (marker === END || marker === START)) break; // Another picture may follow one that was cut off.
+    if (bytes[at] !== 0xff || !isSegment) return undefined;
     const end = at + 2 + viewOf(bytes).getUint16(at + 2);
     const segment = bytes.subarray(at, marker === SCAN ? endOfScan(bytes, end) : end);
     if (marker === APP1 && hasAt(segment, 4, 'Exif\0\0')) orientation ??= orientationIn(segment.subarray(4));

@@ -2,6 +2,9 @@
 //
 // A file that is small and upright already only loses its metadata, and so does an animation. Any other is drawn on a canvas
 // and encoded again. The result is made of the stripped parts or comes from the canvas, and is never the file that was given.
+//
+// A canvas cannot always be trusted: a browser that resists fingerprinting reads noise from it, and one that is too large stays
+// blank. The file then only loses its metadata too, or is refused if we cannot strip its format.
 import type * as wk from 'wukongimjssdk';
 import { ApiError } from './api.js';
 import { toBase64 } from './bytes.js';
@@ -12,7 +15,13 @@ import { type Stripped, isAnimatedAvif, mayHaveMetadata, strip, withOrientation 
 import { type FileData, isBlob, readFile } from './platform.js';
 import { Slots } from './slots.js';
 
-export const SIDE_MAX = 2560;
+const SIDE_MAX = 2560;
+/** A long picture, such as a screenshot of a whole page, is not made narrower than this. */
+const SHORT_SIDE_MIN = 1280;
+/** What Safari on a phone can draw. */
+const CANVAS = { side: 16_384, pixels: 4096 * 4096 };
+/** Some browsers add a little noise to what a page reads from a canvas, which does a picture no harm. */
+const PROBE = { side: 8, colour: [200, 100, 50, 255], tolerance: 8 };
 /** The preview is sharp at 320 CSS pixels on a dense screen. The thumbnail is a blur to show meanwhile. */
 const PREVIEW = { side: 640, bytes: 48_000 };
 const THUMBNAIL = { side: 32, bytes: 2000 };
@@ -26,8 +35,18 @@ const TURNS = [[1, 0, 0, 1], [-1, 0, 0, 1], [-1, 0, 0, -1], [1, 0, 0, -1], [0, 1
 /** A decoded photo takes 50 MB or more. One at a time also keeps the order of the calls. */
 const decoder = new Slots(1);
 
-const blobOf = ({ parts, type }: Stripped): Blob => new Blob(parts as BlobPart[], { type });
+/** Firefox tells a picture's format by the first part of a Blob alone, so there is only one. */
+const blobOf = (parts: Uint8Array[], type: string): Blob => new Blob([joined(parts)], { type });
 const painterOf = (canvas: HTMLCanvasElement): CanvasRenderingContext2D => canvas.getContext('2d') as CanvasRenderingContext2D;
+
+function joined(parts: Uint8Array[]): ArrayBuffer {
+  const bytes = new Uint8Array(parts.reduce((sum, part) => sum + part.length, 0));
+  parts.reduce((at, part) => {
+    bytes.set(part, at);
+    return at + part.length;
+  }, 0);
+  return bytes.buffer;
+}
 
 function cannotDecode(why: unknown): ApiError {
   return new ApiError(415, 'cannot_decode', `the picture cannot be prepared: ${why instanceof Error ? why.message : why}`);
@@ -48,6 +67,24 @@ function draw(source: ImageBitmap | HTMLCanvasElement, maxSide: number, orientat
   painter.setTransform(a, b, c, d, canvas.width / 2, canvas.height / 2);
   painter.drawImage(source, -width / 2, -height / 2, width, height);
   return canvas;
+}
+
+function readsCanvasTruly(): boolean {
+  const { side, colour, tolerance } = PROBE;
+  const painter = painterOf(Object.assign(document.createElement('canvas'), { width: side, height: side }));
+  painter.fillStyle = `rgb(${colour.slice(0, 3)})`;
+  painter.fillRect(0, 0, side, side);
+  return painter.getImageData(0, 0, side, side).data.every((value, at) => Math.abs(value - colour[at % 4]) <= tolerance);
+}
+
+/** The length of the longer side after shrinking. */
+function sideFor({ width, height }: ImageBitmap, maxSide?: number): number {
+  const [long, short] = [Math.max(width, height), Math.min(width, height)];
+  return Math.min(long, maxSide ?? Math.max(SIDE_MAX, long * SHORT_SIDE_MIN / short));
+}
+
+function fitsCanvas({ width, height }: ImageBitmap, side: number): boolean {
+  return side <= CANVAS.side && width * height * (side / Math.max(width, height)) ** 2 <= CANVAS.pixels;
 }
 
 function isOpaque(canvas: HTMLCanvasElement): boolean {
@@ -81,33 +118,62 @@ async function smallCopy(source: HTMLCanvasElement, opaque: boolean, { side, byt
   return `data:${blob.type};base64,${toBase64(new Uint8Array(await blob.arrayBuffer()))}`;
 }
 
-async function prepare(sdk: Sdk, given: FileData, maxSide: number): Promise<wk.MessageImage> {
-  const bytes = new Uint8Array(await readFile(given));
-  if (isAnimatedAvif(bytes)) throw new Error('an animated AVIF would lose its animation');
-  const stripped = strip(bytes);
-  const { animated = false, lossless = false } = stripped ?? {};
-  const orientation = animated ? 1 : stripped?.orientation ?? 1; // The browser turns a picture of another format itself.
-  const source = stripped ? blobOf(stripped) : new Blob([bytes], { type: given.type });
-  const bitmap = await createImageBitmap(source);
-  const original = { width: bitmap.width, height: bitmap.height };
-  const canvas = draw(bitmap, maxSide, orientation);
+async function smallCopies(canvas: HTMLCanvasElement, opaque: boolean, needsPreview: boolean): Promise<{ thumbnail: string; preview?: string }> {
+  const preview = needsPreview ? TO_UPLOAD + await smallCopy(canvas, opaque, PREVIEW) : undefined;
+  return { thumbnail: await smallCopy(canvas, opaque, THUMBNAIL), preview };
+}
+
+function contentOf(sdk: Sdk, file: Blob, { width, height }: { width: number; height: number }, copies?: object): wk.MessageImage {
+  return Object.assign(new (pictureClass(sdk))(file as File, width, height), { contentObj: { size: file.size, ...copies } });
+}
+
+/** The picture keeps its pixels, and the reader's browser turns it. */
+async function keepPixels(sdk: Sdk, bitmap: ImageBitmap, stripped: Stripped): Promise<wk.MessageImage> {
+  const { animated, type } = stripped;
+  const orientation = animated ? 1 : stripped.orientation;
+  const file = blobOf(withOrientation({ ...stripped, orientation }), type);
+  const size = TURNS[orientation - 1][0] ? bitmap : { width: bitmap.height, height: bitmap.width };
+  if (!readsCanvasTruly()) return contentOf(sdk, file, size);
+  const canvas = draw(bitmap, PREVIEW.side, orientation);
+  const copies = smallCopies(canvas, isOpaque(canvas), !animated && file.size > 2 * PREVIEW.bytes);
+  return contentOf(sdk, file, size, await copies.finally(() => free(canvas)));
+}
+
+/** The browser has turned a picture that we could not strip. */
+async function redraw(sdk: Sdk, bitmap: ImageBitmap, side: number, source: Blob, stripped?: Stripped): Promise<wk.MessageImage> {
+  const { orientation = 1, lossless = false } = stripped ?? {};
+  const fits = !!stripped && orientation === 1 && Math.max(bitmap.width, bitmap.height) <= side;
+  const canvas = draw(bitmap, side, orientation);
   bitmap.close();
   try {
     const opaque = stripped?.type === 'image/jpeg' || isOpaque(canvas);
-    const fits = !!stripped && orientation === 1 && Math.max(original.width, original.height) <= maxSide;
-    const stays = animated || (fits && isCompact(source, canvas, lossless ? LOSSLESS : LOSSY));
+    const stays = fits && isCompact(source, canvas, lossless ? LOSSLESS : LOSSY);
     const encoded = stays ? source : await encodeMain(canvas, lossless, opaque);
     const file = fits && source.size <= encoded.size ? source : encoded;
-    const { width, height } = animated ? original : canvas;
-    const preview = !animated && file.size > 2 * PREVIEW.bytes ? TO_UPLOAD + await smallCopy(canvas, opaque, PREVIEW) : undefined;
-    const contentObj = { size: file.size, thumbnail: await smallCopy(canvas, opaque, THUMBNAIL), preview };
-    return Object.assign(new (pictureClass(sdk))(file as File, width, height), { contentObj });
+    return contentOf(sdk, file, canvas, await smallCopies(canvas, opaque, file.size > 2 * PREVIEW.bytes));
   } finally {
     free(canvas);
   }
 }
 
-export async function preparePicture(sdk: Sdk, file: FileData, maxSide: number): Promise<wk.MessageImage> {
+async function prepare(sdk: Sdk, given: FileData, maxSide?: number): Promise<wk.MessageImage> {
+  const bytes = new Uint8Array(await readFile(given));
+  if (isAnimatedAvif(bytes)) throw new Error('an animated AVIF would lose its animation');
+  const stripped = strip(bytes);
+  const source = blobOf(stripped?.parts ?? [bytes], stripped?.type ?? given.type);
+  const bitmap = await createImageBitmap(source);
+  try {
+    const side = sideFor(bitmap, maxSide);
+    const canRedraw = !stripped?.animated && fitsCanvas(bitmap, side) && readsCanvasTruly();
+    if (canRedraw) return await redraw(sdk, bitmap, side, source, stripped);
+    if (stripped) return await keepPixels(sdk, bitmap, stripped);
+    throw new Error('it is too large for a canvas, or this browser does not let pages read one');
+  } finally {
+    bitmap.close();
+  }
+}
+
+export async function preparePicture(sdk: Sdk, file: FileData, maxSide?: number): Promise<wk.MessageImage> {
   if (typeof file?.size !== 'number') throw new TypeError('preparePicture takes a File or a Blob');
   if (typeof document === 'undefined' || typeof createImageBitmap !== 'function') throw cannotDecode('that needs the codecs of a browser');
   return decoder.run(() => prepare(sdk, file, maxSide)).catch((error) => Promise.reject(cannotDecode(error)));
@@ -116,13 +182,9 @@ export async function preparePicture(sdk: Sdk, file: FileData, maxSide: number):
 /** React Native's Blob, which has no `arrayBuffer`, cannot be made of bytes. */
 function fileLike(given: FileData, parts: Uint8Array[]): FileData {
   const { type } = given;
-  if (isBlob(given) && typeof given.arrayBuffer === 'function') return new Blob(parts as BlobPart[], { type });
-  const bytes = new Uint8Array(parts.reduce((sum, part) => sum + part.length, 0));
-  parts.reduce((at, part) => {
-    bytes.set(part, at);
-    return at + part.length;
-  }, 0);
-  return { size: bytes.length, type, arrayBuffer: async () => bytes.buffer };
+  if (isBlob(given) && typeof given.arrayBuffer === 'function') return blobOf(parts, type);
+  const bytes = joined(parts);
+  return { size: bytes.byteLength, type, arrayBuffer: async () => bytes };
 }
 
 /**
@@ -133,7 +195,7 @@ export async function withoutMetadata(sdk: Sdk, file: FileData, bytes: Uint8Arra
   if (!mayHaveMetadata(bytes)) return file;
   const stripped = strip(bytes);
   if (stripped) return fileLike(file, withOrientation(stripped));
-  return preparePicture(sdk, file, SIDE_MAX).then((picture) => picture.file as FileData, () => {
+  return preparePicture(sdk, file).then((picture) => picture.file as FileData, () => {
     throw new ApiError(415, 'cannot_decode', "the picture's metadata cannot be removed, because it is damaged or its format cannot be read here");
   });
 }

@@ -1,27 +1,29 @@
 // Sends the app's messages, by taking each through the states of outgoing.ts. Channels send side by side, but each has one
 // message on the wire at a time: the server may refuse a message and accept the next, so a retry could not keep the order otherwise.
 //
-// Tabs that share a keeper each hold the whole queue. The server stores a message once however many of them send it,
+// Tabs that share an outbox each hold the whole queue. The server stores a message once however many of them send it,
 // provided that the payload is the same. So the tabs agree on a file's id before any of them sends its message.
+//
+// A message with a file keeps its place, so those behind it wait for the upload. A caption fails unless its files were stored.
 import type * as wk from 'wukongimjssdk';
 import { ApiError } from './api.js';
+import { fromBase64 } from './bytes.js';
 import { Closing } from './closing.js';
 import type { Context } from './context.js';
-import { checkFile, doubtedFile, showsUrl } from './file_life.js';
-import { uploadTask } from './files.js';
+import { checkFile, doubtedFile } from './file_life.js';
 import { contentFor } from './forwarding.js';
+import type { Outbox } from './outbox/outbox.js';
+import { type Kept, type Outcome, type Row, type Unsent, firstIds, fromRow } from './outbox/rows.js';
 import { type Announced, type Outgoing, Queue, isAnnounced } from './outgoing.js';
 import { SUCCESS, answerMs, frameOrReason, isRetried, markStored, refusal, retryMs } from './packets.js';
-import { type Keeper, type Kept, type Outcome, type Unsent, firstIds, fromRow } from './saved.js';
 import { Silence } from './silence.js';
 import { withRoot, withTopic } from './threads.js';
-import { QueuedUpload, forwardOf, placeholder, uploadAnew } from './uploads.js';
+import { QueuedUpload, forwardOf, uploadAnew } from './uploads.js';
 
 const TRIES = 16; // about five minutes
 const UPLOAD_TRIES = 3; // They outlast the time in which a dead connection is noticed.
 const UPLOAD_FAILED = 0; // in place of a reason code
 const TURN_MS = 1000;
-const STORE_MS = 5000; // Messages wait no longer for the store to be read.
 const FAILED_MAX = 1000;
 const [SDK_SEND_COUNT, SDK_SEND_FREQUENCY] = [5, 100]; // the defaults
 
@@ -31,15 +33,18 @@ function outcomeOf({ message: { messageID, messageSeq }, upload }: Unsent): Outc
 
 export class Sending {
   private readonly manager: wk.ChatManager;
-  private readonly queue = new Queue((packet) => this.saved?.turns?.release(packet));
+  private readonly queue = new Queue((packet) => this.saved?.release(packet));
   private readonly tellStatus: (ack: wk.SendackPacket) => void;
   private paceTimer?: ReturnType<typeof setTimeout>;
   private sentInInterval = 0;
-  /** Nothing is sent while this is above 0, as during a read of the keeper, which may bring earlier messages or discards. */
-  private holds = 0;
+  /** See `inOneStep`. */
+  private isMidStep = false;
+  /** The `needs` of the caption that is being queued. */
+  private nextNeeds?: string[];
+  private asksBeforeLeaving = false;
 
   constructor(private readonly context: Context, private readonly onStored: (message: wk.Message) => void,
-    private readonly saved?: Keeper) {
+    private readonly saved?: Outbox) {
     const { sdk, im: { chatManager, connectManager } } = context;
     const sendPacket = connectManager.sendPacket.bind(connectManager);
     this.manager = chatManager;
@@ -55,28 +60,34 @@ export class Sending {
       this.queue.clear();
       all.forEach(({ upload }) => upload?.task.cancel());
       chatManager.sendingQueues.clear();
+      this.guardPage();
     });
     this.followMessages();
     this.followMedia();
     this.keepGroupsUnlisted();
     this.adopt();
-    if (saved) saved.listener = (kept) => context.closed || this.reconcile(kept);
-    this.restore();
+    if (saved) saved.listener = (kept) => context.closed || this.inOneStep(() => this.reconcile(kept));
   }
 
   get bytesOnWire(): number {
     return this.queue.bytesOnWire;
   }
 
-  /** Without a cache, a file that can be uploaded now lets later messages pass, and joins the queue when it is done. */
   uploadTask(message: wk.Message): wk.MessageTask {
-    const { context, manager } = this;
-    const keepsPlace = !!this.saved?.turns || !context.im.connectManager.connected();
-    // An id cannot be put into an encrypted payload afterwards.
-    if (!keepsPlace || !showsUrl(message.content, placeholder(message.clientMsgNo))) return uploadTask(context, message, (progress) => this.progressed(message, progress));
-    const packet = manager.sendingQueues.get(message.clientSeq) as wk.SendPacket;
-    const upload = this.queue.recordOf(packet).upload = new QueuedUpload(context, packet, message);
+    const packet = this.manager.sendingQueues.get(message.clientSeq) as wk.SendPacket;
+    const upload = this.queue.recordOf(packet).upload = new QueuedUpload(this.context, packet, message);
     return Object.assign(upload.task, { start: () => this.enqueue(packet) });
+  }
+
+  /** Makes the message that `send` queues a caption of these. */
+  after<T>(files: wk.Message[], send: () => T): T {
+    const { Normal } = this.context.sdk.MessageStatus;
+    this.nextNeeds = files.filter((file) => (this.find(file)?.message ?? file).status !== Normal).map(({ clientMsgNo }) => clientMsgNo);
+    try {
+      return this.inOneStep(send);
+    } finally {
+      this.nextNeeds = undefined;
+    }
   }
 
   list(channel?: wk.Channel): wk.Message[] {
@@ -93,19 +104,20 @@ export class Sending {
     return unsent?.message.status === this.context.sdk.MessageStatus.Wait ? unsent.progress : undefined;
   }
 
+  /** A caption and its failed files go again together, the files first. A caption that the user resends goes without those that were discarded. */
   resend(given: wk.Message): boolean {
-    const { sdk, im: { config, taskManager } } = this.context;
-    const message = this.writable(given);
-    const unsent = this.find(message);
-    if (!unsent || message.status !== sdk.MessageStatus.Fail) return false;
-    message.status = sdk.MessageStatus.Wait;
-    unsent.progress = undefined;
-    this.manager.sendingQueues.set(message.clientSeq, unsent.packet);
-    if (!this.saved?.turns) this.restore(); // Another tab may have discarded it.
-    const task = unsent.state === 'aside' && config.provider.messageUploadTask(message);
-    if (task) taskManager.addTask(task);
-    else this.enqueue(unsent.packet);
-    this.changed(this.find(message));
+    const { Fail } = this.context.sdk.MessageStatus;
+    const unsent = this.find(given);
+    if (!unsent || this.writable(given).status !== Fail) return false;
+    const all = this.announced();
+    const files = all.filter(({ packet }) => unsent.needs?.includes(packet.clientMsgNo));
+    const captions = all.filter(({ needs }) => needs?.includes(given.clientMsgNo));
+    unsent.needs &&= files.map(({ packet }) => packet.clientMsgNo);
+    this.inOneStep(() => {
+      for (const one of [...files, unsent, ...captions]) {
+        if (one.message.status === Fail) this.queueAgain(one, one === unsent ? this.writable(given) : one.message);
+      }
+    });
     return true;
   }
 
@@ -117,15 +129,53 @@ export class Sending {
     return true;
   }
 
-  /** Passes on the waiting messages that the store does not keep. */
+  /** Passes on the waiting messages that the outbox does not keep. */
   handOver(): Closing {
-    const { Wait } = this.context.sdk.MessageStatus;
+    const isIncomplete = (one: Outgoing): boolean => one.state === 'aside' || one.lacksFile || !!one.needs?.length;
     const kept = (one: Outgoing): boolean => this.saves(one) && !!this.saved?.holds(one);
     const lanes = this.queue.lanes().map((lane) => lane
-      .filter((one) => this.manager.sendingQueues.has(one.packet.clientSeq) && !kept(one) && !one.lacksFile)
+      .filter((one) => this.manager.sendingQueues.has(one.packet.clientSeq) && !kept(one) && !isIncomplete(one))
       .map(({ packet, message, sentBytes }) => ({ packet, message, onWire: !!sentBytes })));
-    const uploads = this.announced().filter((one) => (one.state === 'aside' || one.lacksFile) && one.message.status === Wait && !kept(one));
-    return new Closing(this.context, lanes.filter((lane) => lane.length), uploads);
+    return new Closing(this.context, lanes.filter((lane) => lane.length), this.waiting().filter((one) => isIncomplete(one) && !kept(one)));
+  }
+
+  private queueAgain(one: Announced, message: wk.Message): void {
+    const { sdk, im: { config, taskManager } } = this.context;
+    message.status = sdk.MessageStatus.Wait;
+    one.progress = undefined;
+    this.manager.sendingQueues.set(message.clientSeq, one.packet);
+    const task = one.state === 'aside' && config.provider.messageUploadTask(message);
+    if (task) taskManager.addTask(task);
+    else this.enqueue(one.packet);
+    this.changed(one);
+  }
+
+  /** Nothing is sent until `work` has ended, because the queue is not yet as it will be. */
+  private inOneStep<T>(work: () => T): T {
+    const { isMidStep } = this;
+    this.isMidStep = true;
+    try {
+      return work();
+    } finally {
+      this.isMidStep = isMidStep;
+      if (!this.context.closed) this.pump();
+    }
+  }
+
+  private readonly askBeforeLeaving = (event: Event): void => {
+    const wouldBeLost = (one: Announced): boolean => !one.packet.noPersist && !(this.saves(one) && this.saved?.outlastsPage(one));
+    if (this.waiting().some(wouldBeLost)) event.preventDefault();
+  };
+
+  /** The listener is there only while messages are unsent, because it keeps some browsers from holding the page for their Back button. */
+  private guardPage(): void {
+    const [page, asks] = [this.context.page?.defaultView, this.queue.size > 0];
+    if (asks !== this.asksBeforeLeaving) page?.[asks ? 'addEventListener' : 'removeEventListener']('beforeunload', this.askBeforeLeaving);
+    this.asksBeforeLeaving = asks;
+  }
+
+  private waiting(): Announced[] {
+    return this.announced().filter(({ message }) => message.status === this.context.sdk.MessageStatus.Wait);
   }
 
   private announced(): Announced[] {
@@ -144,6 +194,7 @@ export class Sending {
   }
 
   private changed(one?: Outgoing): void {
+    this.guardPage();
     if (one?.message) this.context.notify(this.context.outbox, one.message);
   }
 
@@ -165,10 +216,13 @@ export class Sending {
       if (packet && message.clientSeq === packet.clientSeq && !this.queue.get(packet.clientSeq)?.message) {
         message.header.noPersist = packet.noPersist; // Without it, the SDK would list the message.
         withRoot(message, packet.topic);
-        const one = Object.assign(this.queue.recordOf(packet), { message });
+        const one = Object.assign(this.queue.recordOf(packet), { message, needs: this.nextNeeds });
+        if (one.needs) this.queue.captions.add(one);
+        this.nextNeeds = undefined; // A listener may send another message.
         one.upload ??= forwardOf(context, packet, message);
         one.doubtsFile = message.content instanceof context.sdk.MediaMessageContent && !message.content.file;
         this.save(one);
+        this.guardPage();
         packet = undefined;
       }
       announce(message);
@@ -181,13 +235,7 @@ export class Sending {
     const send = manager.sendWithOptions.bind(manager);
     context.replace(manager, 'sendWithOptions', (content, channel, options) => {
       if (!(content instanceof context.sdk.MediaMessageContent)) return send(content, channel, options);
-      this.holds++;
-      try {
-        return send(contentFor(context, content, channel), channel, options);
-      } finally {
-        this.holds--;
-        if (!context.closed) this.pump();
-      }
+      return this.inOneStep(() => send(contentFor(context, content, channel), channel, options));
     });
   }
 
@@ -211,23 +259,6 @@ export class Sending {
     early.filter(({ fromUID }) => !fromUID || fromUID === context.im.config.uid).forEach((packet) => this.enqueue(packet));
   }
 
-  private restore(): void {
-    const { saved, context } = this;
-    if (!saved) return;
-    let waits = true;
-    const done = (): void => {
-      if (waits) this.holds--;
-      waits = false;
-      stop();
-      silence.stop();
-      if (!context.closed) this.pump();
-    };
-    const silence = new Silence(done).allow(STORE_MS);
-    const stop = context.onClose(done);
-    this.holds++;
-    void saved.refresh().then(done);
-  }
-
   /** Follows what earlier installations and other tabs have done. */
   private reconcile({ rows, ended, files }: Kept): void {
     const { context } = this;
@@ -236,9 +267,9 @@ export class Sending {
     const added = rows.filter(({ clientMsgNo }) => !own.has(clientMsgNo) && !ended.has(clientMsgNo))
       .map((row) => fromRow(context, row, files?.get(row.clientMsgNo)));
     const placeOf = ({ packet }: Outgoing): number => places.get(packet.clientMsgNo) ?? rows.length;
-    this.holds++;
     for (const unsent of added) {
       const one = Object.assign(this.queue.recordOf(unsent.packet), unsent);
+      if (one.needs) this.queue.captions.add(one);
       if (one.reason === undefined) this.join(one, (other) => placeOf(other) > placeOf(one));
       else this.queue.move(one, 'failed');
     }
@@ -252,13 +283,17 @@ export class Sending {
     own.forEach((unsent, no) => {
       if (context.closed || !this.find(unsent.message)) return;
       const [outcome, row] = [ended.get(no), rows[places.get(no) ?? -1]];
+      if (row?.file?.sealed && unsent.upload && !unsent.upload.url) unsent.upload.template = fromBase64(row.payload);
       // The ids with which the message was stored are final.
       unsent.upload?.finish(outcome?.url ? { ...firstIds(outcome), renewals: unsent.upload.renewals } : firstIds(row));
       if (outcome) this.end(unsent, outcome);
-      else if (row && this.saved?.turns) this.takeReason(unsent, row.reason);
+      else if (row) this.takeReason(unsent, row);
     });
-    this.holds--;
-    if (!context.closed) this.pump();
+    this.freeCaptions((no) => !!ended.get(no)?.messageID);
+  }
+
+  private freeCaptions(isStored: (clientMsgNo: string) => boolean): void {
+    for (const one of this.queue.captions) one.needs = one.needs?.filter((no) => !isStored(no));
   }
 
   private end({ message, packet }: Unsent, { messageID, messageSeq }: Outcome): void {
@@ -268,8 +303,9 @@ export class Sending {
   }
 
   /** Another tab has seen the message fail, or has queued it again. */
-  private takeReason(unsent: Unsent, reason?: number): void {
+  private takeReason(unsent: Unsent, { reason, needs }: Row): void {
     if (reason === unsent.reason) return;
+    unsent.needs &&= unsent.needs.filter((no) => needs?.includes(no));
     if (reason === undefined) this.enqueue(unsent.packet);
     else this.settle(refusal(this.context, unsent.packet.clientSeq, reason));
   }
@@ -319,7 +355,7 @@ export class Sending {
   // Before the CONNACK, a packet would be encrypted with the previous connection's key.
   private pump(): void {
     const { config, connectManager } = this.context.im;
-    if (this.holds || !connectManager.connected()) return;
+    if (this.isMidStep || !connectManager.connected()) return;
     const paceAll = config.sendCountOfEach !== SDK_SEND_COUNT || config.sendFrequency !== SDK_SEND_FREQUENCY;
     for (const one of this.queue.due) {
       const paced = paceAll || one.tries > 0;
@@ -328,7 +364,7 @@ export class Sending {
         continue;
       }
       if (!this.manager.sendingQueues.has(one.packet.clientSeq)) return this.forget(one.packet.clientSeq);
-      if (one.state === 'due' && (this.saved?.turns || one.lacksFile || doubtedFile(this.context, one))) {
+      if (one.state === 'due' && (this.saved || one.lacksFile || one.needs?.length || doubtedFile(this.context, one))) {
         void this.prepare(one);
         continue;
       }
@@ -344,9 +380,10 @@ export class Sending {
   private async prepare(one: Outgoing): Promise<void> {
     const isAsking = this.queue.move(one, 'asking');
     await undefined; // The SDK announces a message after it has queued it.
-    const mine = isAsking() && (await this.saved?.turns?.take(one.packet) ?? true);
+    const mine = isAsking() && (await this.saved?.take(one.packet) ?? true);
     if (!isAsking()) return;
     if (!mine) return this.rest(one, TURN_MS);
+    if (one.needs?.length) return this.settle(refusal(this.context, one.packet.clientSeq, UPLOAD_FAILED));
     const doubted = !one.lacksFile && doubtedFile(this.context, one);
     if (doubted) await this.renewIfEnded(one as Announced, doubted, isAsking);
     if (!isAsking()) return;
@@ -371,10 +408,10 @@ export class Sending {
     const upload = one.upload as QueuedUpload;
     const isUploading = this.queue.move(one, 'uploading');
     try {
-      const copy = await this.saved?.turns?.file(one.packet);
+      const copy = await this.saved?.file(one.packet);
       if (!isUploading()) return;
       const ids = await upload.run(copy, (progress) => this.progressed(one.message, progress));
-      const agreed = isUploading() && (await this.saved?.turns?.agree(one, ids) ?? ids);
+      const agreed = isUploading() && (await this.saved?.agree(one, ids) ?? ids);
       if (!agreed || !isUploading()) return;
       upload.finish(agreed);
     } catch (error) {
@@ -416,9 +453,9 @@ export class Sending {
     for (const [first] of this.queue.lanes()) {
       if (first.state === 'asking' || first.state === 'uploading') continue;
       this.queue.move(first, 'due');
-      this.saved?.turns?.release(first.packet);
+      this.saved?.release(first.packet);
     }
-    this.restore();
+    void this.saved?.refresh();
     this.pump();
   }
 
@@ -446,6 +483,7 @@ export class Sending {
     } else if (ack.reasonCode === SUCCESS) {
       this.onStored(markStored(this.context, one.message, ack));
       this.redate(one.message);
+      this.freeCaptions((no) => no === one.packet.clientMsgNo);
       this.forget(ack.clientSeq);
     } else {
       this.fail(one, ack.reasonCode);

@@ -1,13 +1,14 @@
 // A file whose message already has its place in the queue. The file's id is known only after the upload, so the payload
 // is encoded with a placeholder. Any tab can then finish the message, byte for byte and without the content's class.
-// In a forwarded message, the file's id in its own chat serves as the placeholder.
+// In a forwarded message, the file's id in its own chat serves as the placeholder. A content that encrypts has no place for one,
+// so it is `sealed`: the page that has it encodes it again after the upload.
 import type * as wk from 'wukongimjssdk';
 import { ApiError } from './api.js';
 import { fromLatin1, toLatin1 } from './bytes.js';
 import { isPicture, parseJson } from './content.js';
 import type { Context } from './context.js';
 import { FILE_ID } from './file_ids.js';
-import { canCarry } from './file_life.js';
+import { canCarry, showsUrl } from './file_life.js';
 import { type FileIds, standInsOf, uploadAll } from './files.js';
 import { noteSent } from './forwarding.js';
 import { Canceller, type FileData } from './platform.js';
@@ -27,15 +28,17 @@ export class QueuedUpload {
   uploadedAt?: number;
   renewals?: number;
   /** The payload with the placeholder. */
-  readonly template: Uint8Array;
+  template: Uint8Array;
+  readonly sealed: boolean;
   /** What the template has in place of each id. */
   private readonly standIns: FileIds;
   private readonly canceller = new Canceller();
 
   /** `template` is that of a saved or forwarded message. */
   constructor(private readonly context: Context, private readonly packet: wk.SendPacket, private readonly message: wk.Message,
-    template?: Uint8Array) {
+    template?: Uint8Array, sealed: boolean = !template && !showsUrl(message.content, placeholder(packet.clientMsgNo))) {
     const { MessageTask, TaskStatus } = context.sdk;
+    this.sealed = sealed;
     if (!template) this.setUrl(placeholder(packet.clientMsgNo));
     this.template = template ?? (packet.payload = message.content.encode());
     this.standIns = standInsOf(context, message.channel, this.template);
@@ -54,10 +57,11 @@ export class QueuedUpload {
     const { context, standIns, message: { channel, content } } = this;
     const source = copy ?? content.file ?? standIns.url;
     if (!source && this.renewals) throw endedError(this.packet);
-    if (!source) throw new Error(`the file of message ${this.packet.clientMsgNo} is no longer on this device`);
+    if (!source) throw new ApiError(410, 'file_lost', `the file of message ${this.packet.clientMsgNo} is no longer on this device`);
     this.task.status = context.sdk.TaskStatus.processing;
-    const to = { channel, forMessage: canCarry(this.packet), isPicture: isPicture(context.sdk, content) };
+    const to = { channel, forMessage: canCarry(this.packet) && !this.sealed, isPicture: isPicture(context.sdk, content) };
     const ids = await uploadAll(context, to, source, standIns.preview, this.canceller, onProgress);
+    if (this.sealed) this.seal(ids);
     return { ...ids, uploadedAt: Date.now(), renewals: this.renewals };
   }
 
@@ -91,6 +95,11 @@ export class QueuedUpload {
       this.context.report(error);
     }
     if (queued) sendingQueues.set(this.packet.clientSeq, this.packet);
+  }
+
+  private seal({ url = '' }: FileIds): void {
+    this.setUrl(url);
+    this.template = this.message.content.encode();
   }
 
   private setUrl(url: string): void {

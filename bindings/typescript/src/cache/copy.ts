@@ -15,7 +15,7 @@ import type { Sync } from '../sync.js';
 import { Counts, type Expiring } from './counts.js';
 import type { Pages, StoredChat } from './pages.js';
 import { type CachedRow, messageOf, rowOf } from './rows.js';
-import { type Items, SEAL_CHARS, parse, seal } from './storage.js';
+import { type Items, SEAL_CHARS, parse, seal } from '../storage.js';
 
 const WRITE_MS = 2000;
 const REMOVAL_MS = 100;

@@ -1,13 +1,12 @@
 // The entry point 'wkim-client/cache': keeps a user's chats and outbox on the device.
 import type { Cache, Device, Parts } from '../device.js';
-import { type Store, scopeOf } from '../saved.js';
+import { OUTBOX_BYTES } from '../outbox/outbox.js';
 import { checkSpelling } from '../spelling.js';
+import { type DeviceStorage, Items, checkStorage, scopeOf } from '../storage.js';
 import { serverOrCache } from './asking.js';
 import { Copy } from './copy.js';
-import { Outbox } from './outbox.js';
 import { Pages } from './pages.js';
 import { Reads } from './reads.js';
-import { BLOBS, type DeviceStorage, Items } from './storage.js';
 
 export type { Cache, DeviceStorage };
 
@@ -23,8 +22,8 @@ export interface CacheOptions {
 }
 
 function attach(parts: Parts, storage: DeviceStorage, { maxBytes, maxOutboxBytes, maxItemBytes }: Required<CacheOptions>): Device {
-  const { context, sync, url, uid, saved } = parts;
-  const items = new Items(context, storage, `wkim:${scopeOf(url, uid)}:`);
+  const { context, sync, url, uid } = parts;
+  const items = new Items(context, storage, scopeOf(url, uid));
   const reads: Reads = new Reads(context, sync, items, (channel, seq) => copy.showRead(channel, seq));
   const pages: Pages = new Pages(context, sync, (removed) => copy.changed(removed), (channel) => {
     const { epoch } = copy;
@@ -32,41 +31,28 @@ function attach(parts: Parts, storage: DeviceStorage, { maxBytes, maxOutboxBytes
   });
   const copy: Copy = new Copy(parts, items, pages, Math.min(maxBytes, maxItemBytes));
   const loaded = copy.load().catch((error) => items.failed(error));
-  const outbox = new Outbox(context, items, maxOutboxBytes, loaded, saved, maxItemBytes);
   items.listeners.push((news) => news === 'cleared' && pages.links.clear());
   void loaded.then(() => reads.load());
-  sync.pollListeners.push(() => void outbox.refresh()); // A tab may have died before it could tell of a message.
   return {
     loaded,
-    outbox,
+    items,
+    outboxLimits: { maxBytes: maxOutboxBytes, maxItemBytes },
     view: (channel, options, changed) => pages.view(channel, options, changed),
     cursor: (channel) => loaded.then(() => pages.cursorOf(channel)),
     read: (channel, seq, canWait) => loaded.then(() => reads.add(channel, seq, context.api.epoch, canWait)),
     fileUrl: (channel, fileId, name) => loaded.then(() => pages.links.url(channel, fileId, name)),
     message: (channel, seq, ask) => loaded.then(() => serverOrCache(context, ask, () => copy.message(channel, seq))),
     unread: (ask) => loaded.then(() => serverOrCache(context, ask, () => copy.unread())),
-    clear: () => items.clear(),
   };
-}
-
-/** An unloading page cannot wait for IndexedDB. An app's own storage may encrypt, so nothing is written beside that. */
-function storeBeside(storage: DeviceStorage): Store | undefined {
-  try {
-    return BLOBS in storage ? localStorage : undefined;
-  } catch {
-    return undefined; // It is missing or forbidden.
-  }
 }
 
 /** The value for the option `cache` of `install`. It can serve one user after another. */
 export function cache(storage: DeviceStorage, options: CacheOptions = {}): Cache {
-  const { maxBytes = 4 << 20, maxOutboxBytes = 64 << 20, maxItemBytes = Number.MAX_SAFE_INTEGER } = options;
-  if (![storage?.get, storage?.update, storage?.keys].every((method) => typeof method === 'function')) {
-    throw new TypeError('the storage needs the methods get, update and keys, as indexedDb() has them');
-  }
+  const { maxBytes = 4 << 20, maxOutboxBytes = OUTBOX_BYTES, maxItemBytes = Number.MAX_SAFE_INTEGER } = options;
+  checkStorage(storage);
   checkSpelling(options, ['maxBytes', 'maxOutboxBytes', 'maxItemBytes']);
   for (const [name, value] of Object.entries({ maxBytes, maxOutboxBytes, maxItemBytes })) {
     if (!Number.isSafeInteger(value) || value < BYTES_MIN) throw new RangeError(`${name} must be an integer of at least ${BYTES_MIN}, not ${value}`);
   }
-  return { store: storeBeside(storage), attach: (parts) => attach(parts, storage, { maxBytes, maxOutboxBytes, maxItemBytes }) };
+  return { attach: (parts) => attach(parts, storage, { maxBytes, maxOutboxBytes, maxItemBytes }) };
 }

@@ -1,5 +1,5 @@
 // The cache's storage in a browser. It uses IndexedDB directly, so that it asks nothing of the packages that an app has.
-import { BLOBS, type BlobStorage, type DeviceStorage } from './storage.js';
+import { BLOBS, type BlobStorage, type DeviceStorage } from '../storage.js';
 
 const ITEMS = 'items';
 

@@ -4,7 +4,7 @@ import type * as wk from 'wukongimjssdk';
 import { ApiError } from '../api.js';
 import { type ChannelFields, type Context, channelFields } from '../context.js';
 import type { Sync } from '../sync.js';
-import { type Items, parse, seal } from './storage.js';
+import { type Items, parse, seal } from '../storage.js';
 
 const READS_MAX = 1000;
 

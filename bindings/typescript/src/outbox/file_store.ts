@@ -5,7 +5,7 @@
 // on. Piece 0 is written last, so a file that has it is complete.
 import { fromBase64, toBase64 } from '../bytes.js';
 import { type FileData, isBlob, readFile } from '../platform.js';
-import { type Items, SEAL_CHARS, answered, seal, unseal } from './storage.js';
+import { type Items, SEAL_CHARS, answered, seal, unseal } from '../storage.js';
 
 const PIECE_CHARS = 512 << 10;
 const SLICE_BYTES = 4 << 20;

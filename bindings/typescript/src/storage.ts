@@ -1,9 +1,9 @@
 // One user's items in the device's storage. A storage may be full, emptied, damaged or forbidden, and may never answer.
 // Here each of those becomes a rejected promise or a missing item, so that nothing waits for it for long.
-import type { Context } from '../context.js';
-import { Silence, answered as within } from '../silence.js';
+import type { Context } from './context.js';
+import { Silence, answered as within } from './silence.js';
 
-const ANSWER_MS = 5000;
+export const ANSWER_MS = 5000;
 const CHARS_PER_MS = 2000; // of a slow device
 const BLOB_ANSWER_MS = 60_000; // A call may have to wait for the files of other tabs.
 const UNREADABLE_TRIES = 3;
@@ -34,6 +34,17 @@ export function answered<T>(promise: Promise<T>, ms: number): Promise<T> {
   return within(promise, ms, () => new Error('it does not answer'));
 }
 
+export function checkStorage(storage: DeviceStorage): void {
+  if (![storage?.get, storage?.update, storage?.keys].every((method) => typeof method === 'function')) {
+    throw new TypeError('the storage needs the methods get, update and keys, as indexedDb() has them');
+  }
+}
+
+/** The part of a key that keeps servers and users apart. */
+export function scopeOf(url: string, uid: string): string {
+  return `${encodeURIComponent(url.replace(/\/+$/, ''))}:${encodeURIComponent(uid)}`;
+}
+
 export type News = 'outbox' | 'reads' | 'cleared';
 
 /** By storage, so that a new installation reads what the closed one was still writing. */
@@ -45,13 +56,15 @@ export class Items {
   /** Told what another tab has changed. */
   readonly listeners: ((news: News) => void)[] = [];
   readonly blobs?: BlobStorage;
+  private readonly prefix: string;
   private failing = false;
   private channel?: BroadcastChannel;
 
-  constructor(private readonly context: Context, private readonly storage: DeviceStorage, private readonly prefix: string) {
+  constructor(private readonly context: Context, readonly storage: DeviceStorage, scope: string) {
+    this.prefix = `wkim:${scope}:`;
     this.blobs = (storage as { [BLOBS]?: BlobStorage })[BLOBS];
     if (typeof BroadcastChannel === 'undefined') return;
-    const channel = this.channel = new BroadcastChannel(prefix);
+    const channel = this.channel = new BroadcastChannel(this.prefix);
     channel.onmessage = ({ data }) => {
       // A write of this tab may have come after the other tab's removal.
       if (data === 'cleared' && !this.cleared) this.removeAll().catch((error) => this.failed(error));

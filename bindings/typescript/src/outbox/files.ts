@@ -4,13 +4,13 @@
 // Each tab has a copy of every waiting file. It uploads that, whatever has become of the original, and saves it again if
 // the storage loses it. A file leaves the storage only after the journal has stopped needing it.
 import type { FileData } from '../platform.js';
-import type { Row } from '../saved.js';
+import type { Row } from './rows.js';
 import type { FileStore } from './file_store.js';
 
 const ORPHAN_S = 600; // A younger file may belong to a row that another tab has yet to write.
 
 /** An uploaded file is kept too, because the server's copy ends if the message waits for a week. */
-export const needsFile = (row: Row): boolean => !!row.file;
+export const needsFile = (row: Row): boolean => !!row.file && !row.file.unsaved;
 
 function idOf({ timestamp, clientMsgNo, file }: Row): string {
   return `${timestamp}:${clientMsgNo}${file?.version ? `:${file.version}` : ''}`;

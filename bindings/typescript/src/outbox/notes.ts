@@ -3,7 +3,7 @@
 // A note is apart from the message's record in the queue (outgoing.ts), because it begins earlier and ends later: a row is
 // read before its message is announced, and its end is written after the queue has forgotten it, even after `close`.
 // A note that says nothing is removed.
-import type { Outcome, Row } from '../saved.js';
+import type { Outcome, Row } from './rows.js';
 
 interface Note {
   /**
@@ -15,16 +15,18 @@ interface Note {
   outcome?: Outcome;
   /** The user wrote it in this tab. */
   authored: boolean;
+  /** Only this tab has its file, and so keeps its lease until that is uploaded. */
+  holdsFile: boolean;
   /** This tab holds its lease or asks for it. */
   wanted: boolean;
-  /** The app's store has its row too. */
+  /** The app's store has its row too, although the journal lies elsewhere. */
   inStore: boolean;
   /** The queue has been given its row. Other rows wait for their file. */
   told: boolean;
 }
 
-const MARKS = ['authored', 'wanted', 'inStore', 'told'] as const;
-const BLANK: Readonly<Note> = { state: 'clean', authored: false, wanted: false, inStore: false, told: false };
+const MARKS = ['authored', 'holdsFile', 'wanted', 'inStore', 'told'] as const;
+const BLANK: Readonly<Note> = { state: 'clean', authored: false, holdsFile: false, wanted: false, inStore: false, told: false };
 
 type Mark = typeof MARKS[number];
 
@@ -58,7 +60,7 @@ export class Notes {
 
   /** The queue has forgotten the message. Without an outcome, there is nothing to write. */
   end(no: string, outcome: Outcome | undefined = this.get(no).outcome): void {
-    this.change(no, { state: outcome ? 'ended' : 'clean', row: undefined, outcome, authored: false, wanted: false });
+    this.change(no, { state: outcome ? 'ended' : 'clean', row: undefined, outcome, authored: false, holdsFile: false, wanted: false });
   }
 
   /** Returns whether that is a change. */

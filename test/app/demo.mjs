@@ -4,7 +4,7 @@ import { mkdir } from 'node:fs/promises';
 import path from 'node:path';
 import { TEXTS } from '../../server/web/chatdemo/texts.js';
 import { withBrowser } from '../browser/browser.mjs';
-import { eventually, online, say, startChat, states, texts } from '../browser/chatdemo.mjs';
+import { eventually, online, say, sendFiles, startChat, states, texts } from '../browser/chatdemo.mjs';
 import { edit, search } from '../browser/updates.mjs';
 import { Server, repository } from '../sdk/server.mjs';
 import { summary, test } from '../sdk/suite.mjs';
@@ -109,7 +109,7 @@ async function story(context) {
     await shot(phone, 'phone-list');
   });
   await test(`a picture goes through the ${inFolder ? 'shared folder' : 'bucket'}`, async () => {
-    await anna.setInputFiles('#file', path.join(repository, 'docs/demo.png'));
+    await sendFiles(anna, path.join(repository, 'docs/demo.png'));
     await phone.click(ANNA);
     for (const page of [anna, ben, phone]) await page.waitForFunction(() => document.querySelector('.picture[data-state="shown"]')?.naturalWidth);
     await say(phone, 'Seven is fine.');

@@ -6,7 +6,7 @@ import { createHash } from 'node:crypto';
 import http from 'node:http';
 import os from 'node:os';
 import path from 'node:path';
-import { eventually, say, states, storedItems, texts } from '../browser/chatdemo.mjs';
+import { eventually, say, sendFiles, states, storedItems, texts } from '../browser/chatdemo.mjs';
 import { repository } from '../sdk/server.mjs';
 import { test } from '../sdk/suite.mjs';
 import { recordedCache } from './device.mjs';
@@ -39,9 +39,9 @@ async function withoutNetwork({ server, context, newPage, signIn, accessible }) 
   });
   await test('a text, a picture and a file wait, and another tab sends them later', async () => {
     await say(first, written[2]);
-    await first.setInputFiles('#file', path.join(repository, 'docs/demo.png'));
-    await first.waitForFunction(() => document.querySelector('.picture[data-state="shown"]')?.naturalWidth && !document.querySelector('#attach').disabled);
-    await first.setInputFiles('#file', { name: 'tickets.txt', mimeType: 'text/plain', buffer: Buffer.from('seats') });
+    await sendFiles(first, path.join(repository, 'docs/demo.png'));
+    await first.waitForFunction(() => document.querySelector('.picture[data-state="shown"]')?.naturalWidth);
+    await sendFiles(first, { name: 'tickets.txt', mimeType: 'text/plain', buffer: Buffer.from('seats') });
     await second.goto(first.url());
     await second.bringToFront();
     await eventually(async () => [await texts(second), await states(second)], [written, Array(3).fill('sending')]);
@@ -103,7 +103,7 @@ async function attaching({ server, bucket, context, newPage, signIn, accessible 
   await test('a waiting file is sent as it was, although the original has changed', async () => {
     const folder = await mkdtemp(path.join(os.tmpdir(), 'wkim-file-'));
     await writeFile(`${folder}/minutes.txt`, 'The minutes');
-    await page.setInputFiles('#file', `${folder}/minutes.txt`);
+    await sendFiles(page, `${folder}/minutes.txt`);
     await eventually(() => savedFiles(page), 1);
     await rm(folder, { recursive: true });
     await context.setOffline(false);
@@ -117,6 +117,7 @@ async function attaching({ server, bucket, context, newPage, signIn, accessible 
     assert.equal(await transfer(page, 'dragover', [['video.mp4', 1]]), true);
     await atBothWidths('dropping');
     await transfer(page, 'drop', [['video.mp4', 16e6], ['notes.txt', 5]]);
+    await page.click('#send');
     await page.waitForFunction(() => document.querySelector('.progress:not([hidden]) progress')?.position > 0.01);
     assert.ok(await page.$eval('.progress:not([hidden]) progress', (bar) => bar.position < 1));
     await atBothWidths('uploading');

@@ -60,6 +60,11 @@ const badge = (page, id, type = 1) => page.$eval(`${row(id, type)} .badge`, (e) 
 const accepted = async (page) => (await states(page)).map((s) => s === 'sent' || s === 'read');
 const states = (page) => page.$$eval('.message.mine', (all) => all.map((e) => e.dataset.state));
 
+async function sendFiles(page, files) {
+  await page.setInputFiles('#file', files);
+  await page.click('#send');
+}
+
 async function say(page, text) {
   await page.fill('#compose', text);
   await page.press('#compose', 'Enter');
@@ -93,7 +98,7 @@ export const storedItems = (page, name = 'wkim') => page.evaluate(async (databas
   return String(await Promise.all([result(items.getAllKeys()), result(items.getAll())]).finally(() => database.close()));
 }, name);
 
-export { eventually, online, picture, say, signIn, startChat, states, texts };
+export { eventually, online, picture, say, sendFiles, signIn, startChat, states, texts };
 
 export const chatdemo = {
   async the_root_and_login_lead_to_the_demo(world) {

@@ -3,7 +3,7 @@ import assert from 'node:assert/strict';
 import { TEXTS } from '../../server/web/chatdemo/texts.js';
 import { POSITIONS, recording, tagged } from '../app/samples.mjs';
 import { freePorts } from '../sdk/server.mjs';
-import { eventually, online, picture, say, states, texts } from './chatdemo.mjs';
+import { eventually, online, picture, say, sendFiles, states, texts } from './chatdemo.mjs';
 import { demoServer } from './server.mjs';
 
 const ROW = '.chat-row[data-key="2:trip"]';
@@ -78,7 +78,7 @@ export const media = {
     await server.send('ben', 'trip', 2, { type: 1, content: 'How was it?' }, { wait: 1 });
     const [ann, ben] = [await signIn(world, 'ann'), await signIn(world, 'ben')];
     scene.photo = Buffer.from(await ann.evaluate(landscape), 'base64');
-    await ann.setInputFiles('#file', { name: 'IMG_1.jpg', mimeType: 'image/jpeg', buffer: tagged.jpeg(scene.photo, 6) });
+    await sendFiles(ann, { name: 'IMG_1.jpg', mimeType: 'image/jpeg', buffer: tagged.jpeg(scene.photo, 6) });
     for (const page of [ann, ben]) await page.waitForSelector('.picture[data-state="shown"]');
     assert.ok(await ben.$eval('.picture', (image) => image.naturalHeight <= 640 && image.height > image.width), 'the list has the preview');
     await ben.focus('.scroller');
@@ -119,20 +119,20 @@ export const media = {
 
   async a_picture_that_cannot_be_read_is_sent_only_when_the_user_agrees({ pages: { ann } }) {
     const [before, buffer] = [(await payloads()).length, Buffer.from('ftypheic')];
+    await ann.fill('#compose', 'The hut');
     await paste(ann, 'IMG_2.heic', 'image/heic', buffer);
-    await say(ann, 'The hut');
     await ann.waitForSelector('#send-original');
     await ann.keyboard.press('Escape');
-    await eventually(() => ann.inputValue('#compose'), 'The hut');
+    await eventually(async () => [await ann.inputValue('#compose'), await count(ann, '#pasted li')], ['The hut', 0]);
     await ann.fill('#compose', '');
     await ann.setInputFiles('#file', { name: 'IMG_3.HEIC', mimeType: '', buffer });
-    await ann.click('#send-original');
+    for (const target of ['#send-original', '#send']) await ann.click(target);
     await eventually(async () => (await payloads()).slice(before).map(({ type, name }) => [type, name]), [[8, 'IMG_3.HEIC']]);
   },
 
   async video_and_audio_play_in_place(world) {
     const { ann, ben } = world.pages;
-    await ann.setInputFiles('#file', [{ name: 'broken.mp3', mimeType: 'audio/mpeg', buffer: Buffer.from('no sound') },
+    await sendFiles(ann, [{ name: 'broken.mp3', mimeType: 'audio/mpeg', buffer: Buffer.from('no sound') },
       { name: 'wind.wav', mimeType: 'audio/wav', buffer: recording(60) }, { name: 'ridge.webm', mimeType: 'video/webm', buffer: Buffer.from(await ann.evaluate(film)) }]);
     for (const name of ['ridge.webm', 'wind.wav', 'broken.mp3']) {
       const player = await ben.waitForSelector(`.player[aria-label="${name}"][data-state="shown"]`);

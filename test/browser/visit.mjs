@@ -1,13 +1,13 @@
 // Visits to the pages of host.mjs, and the paths through <wkim-chat> that Chromium and Firefox both take.
 import assert from 'node:assert/strict';
-import { eventually, say, texts } from './chatdemo.mjs';
+import { eventually, say, sendFiles, texts } from './chatdemo.mjs';
 
 /** A picture of one pixel. */
 const PIXEL = Buffer.from('iVBORw0KGgoAAAANSUhEUgAAAAEAAAABCAYAAAAfFcSJAAAADUlEQVR42mNk+M9QDwADhgGAWjR9awAAAABJRU5ErkJggg==', 'base64');
 
 export const row = (id, type = 1) => `.chat-row[data-key="${type}:${id}"]`;
 export const shows = (chat, ...lines) => eventually(() => texts(chat), lines);
-export const attach = (chat) => chat.setInputFiles('#file', { name: 'lamp.png', mimeType: 'image/png', buffer: PIXEL });
+export const attach = (chat) => sendFiles(chat, { name: 'lamp.png', mimeType: 'image/png', buffer: PIXEL });
 
 /** Waits for these messages in whichever frame the element has by then. */
 export const showsNow = (page, ...lines) => eventually(() => page.frameLocator('wkim-chat iframe').locator('.message .text').allTextContents().catch(() => null), lines);

@@ -116,8 +116,9 @@ class ElementTab extends Tab {
     for (const target of ['dialog .primary', '#confirm-unknown', 'dialog .primary']) await this.find(target).click();
   }
 
-  attach(file) {
-    return this.find('input[type=file][multiple]').setInputFiles(file);
+  async attach(file) {
+    await this.find('input[type=file][multiple]').setInputFiles(file);
+    await this.find('#send').click();
   }
 
   async send(text) {

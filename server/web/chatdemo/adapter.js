@@ -165,15 +165,20 @@ export class Link {
       : this.chat.im.chatManager.send(content, channelOf(c));
   }
 
-  // Resolves with false, and sends nothing, if the browser cannot read the file as a picture.
-  async sendPicture(c, file, reply) {
-    const content = await this.chat.preparePicture(file).catch((error) => (error.code === 'cannot_decode' ? null : Promise.reject(error)));
-    if (content) await this.queue(c, Object.assign(content, { reply: this.quote(reply) }));
-    return Boolean(content);
+  // Resolves with undefined if the browser cannot read the file as a picture. Its name gets the ending of the format that it has by then.
+  async pictureContent(file) {
+    const content = await this.chat.preparePicture(file).catch((error) => (error.code === 'cannot_decode' ? undefined : Promise.reject(error)));
+    if (content) content.contentObj.name = `${file.name.replace(/\.\w+$/, '')}.${content.file.type.slice('image/'.length).replace('jpeg', 'jpg')}`;
+    return content;
   }
 
-  sendFile(c, file, reply) {
-    return this.queue(c, Object.assign(new this.chat.MessageFile(file), { reply: this.quote(reply) }));
+  fileContent(file) { return new this.chat.MessageFile(file); }
+  mayHaveLocation(file) { return this.chat.mayHaveLocation(file); }
+
+  // contents: from the two calls above. The first answers `reply`. The caption is not sent unless they all are.
+  async sendFiles(c, contents, caption, { mention, reply }) {
+    const files = await Promise.all(contents.map((content, i) => this.queue(c, Object.assign(content, i === 0 && { reply: this.quote(reply) }))));
+    if (caption) await this.chat.sendCaption(files, Object.assign(new sdk.MessageText(caption), { mention }));
   }
 
   // Returns a function that stops it. The SDK has no class for a voice message, and so does not read its file's id.

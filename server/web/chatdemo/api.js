@@ -18,7 +18,7 @@ const REFUSALS = { window_over: 'tooLate', version_conflict: 'changedElsewhere',
   limit_reached: 'limitReached', budget_exceeded: 'tooMuch', rate_limited: 'tooMuch', unavailable: 'unavailable',
   approval_required: 'approvalNeeded', cache_failed: 'notKept', network: 'noNetwork', no_answer: 'noNetwork', not_author: 'forbidden',
   owner_required: 'forbidden', user_banned: 'accountBanned', unauthorized: 'sessionExpired', invalid_request: 'notAccepted',
-  content_not_allowed: 'notAccepted', not_configured: 'notOffered', not_found: 'notOffered', not_sent: 'someNotSent' };
+  content_not_allowed: 'notAccepted', not_configured: 'notOffered', not_found: 'notOffered', not_sent: 'someNotSent', file_lost: 'fileLost' };
 
 // The views refuse with a text, or with a plain Error that has one. What the server and the browser say is meant for developers.
 export function errorText(error) {

@@ -1,13 +1,14 @@
-// Sending files. One that is chosen or dropped goes at once. A pasted one waits above the field, whose text becomes its caption,
-// because nobody sees beforehand what the clipboard holds.
+// Sending files. Those that are chosen, dropped or pasted wait above the field, whose text becomes their caption. Each is prepared
+// meanwhile, and the user is asked about one that may tell where it was made.
 import { formDialog, idIn, toolButton } from './controls.js';
 import { h, icon, place } from './dom.js';
+import type { Attached } from './drafts.js';
 import { t } from './i18n.js';
-import type { Chat, Message, Store, View } from './model.js';
+import type { Chat, Mention, Store, View } from './model.js';
 import { sizeText } from './pictures.js';
 
-const PASTED_MAX = 20;
-const UNTYPED_BYTES_MAX = 50e6; // A file without a type may be a photo. Finding that out reads all of it.
+const ATTACHED_MAX = 50;
+const UNTYPED_BYTES_MAX = 50e6; // A file of another type may be a photo too. Finding that out reads all of it.
 const PICTURE_NAME = /\.(avif|dng|gif|hei[cf]|jpe?g|jxl|png|tiff?|webp)$/i;
 const PREVIEW_PX = 96;
 
@@ -26,29 +27,41 @@ for (const name of ['dragover', 'drop'] as const) {
   });
 }
 
+/** The drafts that were last given a file. Nothing keeps those files across a reload, so the page asks before it is left. */
+let guarded: Store['drafts'] | undefined;
+
+function askBeforeLeaving(event: Event): void {
+  if (guarded?.hasFiles) event.preventDefault();
+}
+
 /** Office programs copy a text together with a picture of it. */
 function isRichText({ types }: DataTransfer): boolean {
   return types.includes('text/plain') && (types.includes('text/html') || types.includes('text/rtf'));
 }
 
-function mayGoAsItIs({ name }: File): Promise<boolean> {
+function mayGoAsItIs({ name }: File, about: 'sendOriginalAbout' | 'sendLocationAbout'): Promise<boolean> {
   return new Promise((answer) => {
-    formDialog({ id: 'send-original', title: t('sendOriginal'), verb: t('send'), submit: async () => answer(true) },
-      h('p', null, t('sendOriginalAbout', { name }))).addEventListener('close', () => answer(false));
+    formDialog({ id: 'send-original', title: t('sendOriginal'), verb: t('sendAsItIs'), submit: async () => answer(true) },
+      h('p', null, t(about, { name }))).addEventListener('close', () => answer(false));
   });
 }
 
-/** A picture goes without its metadata, unless the user agrees. Resolves with false if they do not. */
-async function sendFile(store: Store, c: Chat, file: File, reply?: Message): Promise<boolean> {
-  const isPicture = file.type.startsWith('image/') || PICTURE_NAME.test(file.name);
-  const mayBePicture = isPicture || (!file.type && file.size <= UNTYPED_BYTES_MAX);
-  if (mayBePicture && await store.connection.sendPicture(c, file, reply)) return true;
-  if (isPicture && !await mayGoAsItIs(file)) return false;
-  await store.connection.sendFile(c, file, reply);
-  return true;
+/** The content to send. It is undefined if the user would rather not, and this throws the text for a file that cannot be sent. */
+async function prepare(store: Store, file: File): Promise<unknown> {
+  const { connection, config: { file_bytes_max: bytesMax = Infinity } } = store;
+  const { name, type, size } = file;
+  if (!size) throw new Error(t('emptyFile', { name }));
+  const isPicture = type.startsWith('image/') || PICTURE_NAME.test(name);
+  const mayHaveLocation = await connection.mayHaveLocation(file).catch(() => Promise.reject(new Error(t('unreadableFile', { name }))));
+  const mayBePicture = isPicture || (mayHaveLocation && !/^(video|audio)\//.test(type) && size <= UNTYPED_BYTES_MAX);
+  const picture = mayBePicture ? await connection.pictureContent(file) : undefined;
+  const content = picture ?? connection.fileContent(file);
+  if (content.file.size > bytesMax) throw new Error(t('fileTooLarge', { name, limit: sizeText(bytesMax) }));
+  if (picture || !(isPicture || mayHaveLocation)) return content;
+  return await mayGoAsItIs(file, isPicture ? 'sendOriginalAbout' : 'sendLocationAbout') ? content : undefined;
 }
 
-function pastedView(file: File, remove: () => void): HTMLElement {
+function attachedView(file: File, remove: () => void): HTMLElement {
   const sign = icon('file');
   if (file.type.startsWith('image/')) {
     createImageBitmap(file, { resizeWidth: 2 * PREVIEW_PX, resizeQuality: 'medium' }).then((bitmap) => {
@@ -64,11 +77,13 @@ function pastedView(file: File, remove: () => void): HTMLElement {
 interface Attacher {
   /** The button for choosing files, and its input. */
   nodes: HTMLElement[];
-  /** The pasted files. */
+  /** The files that wait for their caption. */
   tray: View;
-  hasPasted(): boolean;
-  /** Resolves when they are queued, with false if none is. */
-  sendPasted(): Promise<boolean>;
+  hasFiles(): boolean;
+  /** Whether a text has to go through `send`, because it is a caption or must not pass files that are still being prepared. */
+  takesText(): boolean;
+  /** Queues the tray's files and the text. Resolves with false if a file has dropped out, and the text is therefore not sent. */
+  send(text: string, mention?: Mention): Promise<boolean>;
   /** Takes the files that are pasted or dropped into this part of the page. */
   takeFrom(area: HTMLElement): void;
 }
@@ -80,14 +95,14 @@ function filesIn(store: Store, data: DataTransfer): File[] {
   return files;
 }
 
-function listen(area: HTMLElement, allowed: () => boolean, onPaste: (data: DataTransfer) => void, onDrop: (data: DataTransfer) => void): void {
+function listen(area: HTMLElement, allowed: () => boolean, take: (data: DataTransfer) => void): void {
   const accepts = (event: DragEvent): boolean => allowed() && hasFiles(event);
   area.dataset.drop = t('dropHere');
   area.addEventListener('paste', (event) => {
     const data = event.clipboardData;
     if (!allowed() || !data?.files.length || isRichText(data)) return;
     event.preventDefault();
-    onPaste(data);
+    take(data);
   });
   area.addEventListener('dragover', (event) => {
     if (!accepts(event)) return;
@@ -99,51 +114,67 @@ function listen(area: HTMLElement, allowed: () => boolean, onPaste: (data: DataT
     area.classList.remove('dropping');
     if (!accepts(event)) return;
     event.preventDefault();
-    onDrop(event.dataTransfer as DataTransfer);
+    take(event.dataTransfer as DataTransfer);
   });
 }
 
-/** `allowed` says whether the user can write now. `onChange` is called when the user pastes or removes a file. */
-export function attacher(store: Store, c: Chat, allowed: () => boolean, onChange: () => void): Attacher {
-  const pasted = store.drafts.pasted(c.key);
-  const list = h('ul', { class: 'pasted', id: idIn(c, 'pasted'), 'aria-label': t('pastedFiles') });
-  let rows = new Map<File, HTMLElement>();
-  let last: Promise<unknown> = Promise.resolve();
+/** A caption is a text message after its files, which every client can show. The first file answers the draft's quote. */
+function send(store: Store, c: Chat, text: string, mention?: Mention): Promise<boolean> {
+  const tray = store.drafts.tray(c.key);
+  const [files, { reply }] = [tray.files.splice(0), c.draft];
+  tray.sending++;
+  const sent = tray.lastSent.then(async () => {
+    const contents = (await Promise.all(files.map(({ content }) => content))).filter(Boolean);
+    const isWhole = contents.length === files.length;
+    if (files.length) await store.connection.sendFiles(c, contents, isWhole ? text : '', { mention, reply });
+    else await store.connection.send(c, text, { mention, reply });
+    store.jump(c, 'newest');
+    return isWhole;
+  }).finally(() => tray.sending--);
+  tray.lastSent = sent.catch(() => undefined);
+  return sent;
+}
 
-  // One after the other, because a picture takes time to prepare. The first one answers the draft's quote.
-  function send(files: File[]): Promise<boolean> {
-    let { reply } = c.draft;
-    let sent = false;
-    for (const file of files) {
-      last = last.then(async () => {
-        if (!await sendFile(store, c, file, reply)) return;
-        if (c.draft.reply === reply) c.draft.reply = undefined;
-        [reply, sent] = [undefined, true];
-        store.jump(c, 'newest');
-      }).catch((error) => store.problem(error));
-    }
-    const mine = last;
-    button.disabled = true;
-    return mine.then(() => {
-      button.disabled = last !== mine;
-      return sent;
+/** `allowed` says whether the user can write now. `onChange` is called when the user adds or removes a file. */
+export function attacher(store: Store, c: Chat, allowed: () => boolean, onChange: () => void): Attacher {
+  const tray = store.drafts.tray(c.key);
+  const { files } = tray;
+  const list = h('ul', { class: 'pasted', id: idIn(c, 'pasted'), 'aria-label': t('pastedFiles') });
+  let rows = new Map<Attached, HTMLElement>();
+
+  function take(one: Attached): void {
+    if (files.includes(one)) files.splice(files.indexOf(one), 1);
+  }
+  // One after the other, so that there is one question at a time.
+  function attach(file: File): void {
+    const content = tray.lastPrepared.then(() => (one.isRemoved ? undefined : prepare(store, file))).catch((error) => store.problem(error));
+    const one: Attached = { file, content };
+    files.push(one);
+    tray.lastPrepared = content.then((prepared) => {
+      if (prepared) return;
+      take(one);
+      store.emit('messages', c);
     });
   }
-  function paste(data: DataTransfer): void {
-    pasted.push(...filesIn(store, data));
-    if (pasted.splice(PASTED_MAX).length) store.emit('problem', t('tooManyPasted', { n: PASTED_MAX }));
+  function add(added: File[]): void {
+    guarded = store.drafts;
+    addEventListener('beforeunload', askBeforeLeaving);
+    const room = ATTACHED_MAX - files.length;
+    added.slice(0, room).forEach(attach);
+    if (added.length > room) store.emit('problem', t('tooManyPasted', { n: ATTACHED_MAX }));
     onChange();
   }
-  function remove(file: File): void {
-    pasted.splice(pasted.indexOf(file), 1);
+  function remove(one: Attached): void {
+    one.isRemoved = true;
+    take(one);
     onChange();
   }
   function draw(): void {
-    rows = new Map(pasted.map((file) => [file, rows.get(file) ?? pastedView(file, () => remove(file))]));
+    rows = new Map(files.map((one) => [one, rows.get(one) ?? attachedView(one.file, () => remove(one))]));
     place(list, [...rows.values()]);
   }
   const input = h('input', { type: 'file', id: idIn(c, 'file'), hidden: true, multiple: true, onchange: () => {
-    void send([...input.files]);
+    add([...input.files]);
     input.value = '';
   } });
   const button = h('button', { class: 'tool attach', type: 'button', id: idIn(c, 'attach'), 'aria-label': t('attach'),
@@ -151,8 +182,9 @@ export function attacher(store: Store, c: Chat, allowed: () => boolean, onChange
   return {
     nodes: [button, input],
     tray: { node: list, draw },
-    hasPasted: () => pasted.length > 0,
-    sendPasted: () => send(pasted.splice(0)),
-    takeFrom: (area) => listen(area, allowed, paste, (data) => void send(filesIn(store, data))),
+    hasFiles: () => files.length > 0,
+    takesText: () => files.length + tray.sending > 0,
+    send: (text, mention) => send(store, c, text, mention),
+    takeFrom: (area) => listen(area, allowed, (data) => add(filesIn(store, data))),
   };
 }

@@ -9,7 +9,7 @@ import { reasonText, t } from './i18n.js';
 import { endText } from './link.js';
 import { isClosed, waitOf } from './live.js';
 import { completion, mentionIn } from './mentions.js';
-import type { Chat, Mention, Message, Store, View } from './model.js';
+import type { Chat, Message, Store, View } from './model.js';
 import { quoteView } from './quote.js';
 
 const HEIGHT_MAX_PX = 160;
@@ -93,7 +93,7 @@ export function composer(store: Store, c: Chat, onSignIn: () => void): Composer 
     fit();
   }
   function sendable(): boolean {
-    return Boolean(field.value.trim() || files?.hasPasted()) && !tooLong(field.value.trim()) && !waitOf(c);
+    return Boolean(field.value.trim() || files?.hasFiles()) && !tooLong(field.value.trim()) && !waitOf(c);
   }
   function draw(): void {
     for (const view of [lock, names, quote, files?.tray]) view?.draw();
@@ -102,16 +102,14 @@ export function composer(store: Store, c: Chat, onSignIn: () => void): Composer 
     replying.hidden = !draft.reply;
     setText(wait, waitOf(c) ? t('slowWait', { s: waitOf(c) }) : '');
     button.disabled = !sendable();
-    field.placeholder = files?.hasPasted() ? t('caption') : t(store.link.state === 'waiting' ? 'messageLater' : prompt);
+    field.placeholder = files?.hasFiles() ? t('caption') : t(store.link.state === 'waiting' ? 'messageLater' : prompt);
   }
   function reply(to?: Message): void {
     draft.reply = to;
     draw();
     field.focus();
   }
-  // A caption is a text message after its files, which every client can show. If no file goes, it returns to the draft.
-  function caption(filesSent: boolean, text: string, mention?: Mention): void {
-    if (filesSent) return store.send(c, text, { mention });
+  function returnToDraft(text: string): void {
     field.value = [text, draft.text].filter(Boolean).join('\n');
     fit();
   }
@@ -119,7 +117,7 @@ export function composer(store: Store, c: Chat, onSignIn: () => void): Composer 
     const text = field.value.trim();
     if (!sendable()) return;
     const mention = mentionIn(c, text, draft.named);
-    if (files?.hasPasted()) store.attempt(files.sendPasted().then((sent) => text && caption(sent, text, mention)));
+    if (files?.takesText()) store.attempt(files.send(text, mention).then((isSent) => isSent || returnToDraft(text)));
     else store.send(c, text, { mention, reply: draft.reply });
     field.value = '';
     draft.named.clear();

@@ -37,12 +37,12 @@ export function describe(payload, from) {
   const type = Number(scalar(payload.type)) || 0;
   const text = String(scalar(payload.content) ?? '');
   if (type === TEXT) return { kind: 'text', text, type };
+  const name = String(scalar(payload.name) ?? '').replace(/\p{C}/gu, '').slice(0, 2 * NAME_MAX); // Marks of direction could disguise its ending.
   if (type === PICTURE) {
     const [width, height] = [payload.width, payload.height].map((px) => scalar(px) > 0 ? Number(px) : 200);
-    return { kind: 'picture', text: '', type, picture: { file: String(scalar(payload.url)), width, height } };
+    return { kind: 'picture', text: '', type, picture: { file: String(scalar(payload.url)), name: /\.(gif|jpe?g|png|webp)$/i.test(name) ? name : '', width, height } };
   }
   if (type === FILE || type === VOICE) {
-    const name = String(scalar(payload.name) ?? '').replace(/\p{C}/gu, '').slice(0, 2 * NAME_MAX); // Marks of direction could disguise its ending.
     const player = type === VOICE ? 'audio' : Object.keys(PLAYERS).find((tag) => PLAYERS[tag].test(name));
     return { kind: 'file', text: '', type, attachment: { file: String(scalar(payload.url)), name, player, size: Math.max(0, Number(scalar(payload.size)) || 0) } };
   }

@@ -11,10 +11,26 @@ interface Kept {
   title?: string;
 }
 
+export interface Attached {
+  file: File;
+  /** What the adapter will send, or undefined if the file has dropped out. */
+  content: Promise<unknown>;
+  isRemoved?: boolean;
+}
+
+/** The files of a chat's draft. */
+export interface Tray {
+  files: Attached[];
+  /** The messages that the user has sent, and that wait for a file to be prepared before the outbox has them. */
+  sending: number;
+  lastPrepared: Promise<unknown>;
+  lastSent: Promise<unknown>;
+}
+
 export class Drafts {
   private readonly item: string;
   private kept = new Map<string, Kept>();
-  private readonly files = new Map<string, File[]>();
+  private readonly trays = new Map<string, Tray>();
 
   constructor(uid: string) {
     this.item = `wkim.drafts:${uid}`;
@@ -29,10 +45,13 @@ export class Drafts {
     return this.kept.get(key) ?? {};
   }
 
-  /** The files that were pasted into a draft. They last until they are sent or the page is closed. */
-  pasted(key: string): File[] {
-    if (!this.files.has(key)) this.files.set(key, []);
-    return this.files.get(key) as File[];
+  tray(key: string): Tray {
+    if (!this.trays.has(key)) this.trays.set(key, { files: [], sending: 0, lastPrepared: Promise.resolve(), lastSent: Promise.resolve() });
+    return this.trays.get(key) as Tray;
+  }
+
+  get hasFiles(): boolean {
+    return [...this.trays.values()].some(({ files, sending }) => files.length + sending > 0);
   }
 
   save({ key, draft, replySeq }: Chat, title?: string): void {
@@ -51,7 +70,7 @@ export class Drafts {
 
   clear(): void {
     this.kept.clear();
-    this.files.clear();
+    this.trays.clear();
     site.tab().removeItem(this.item);
   }
 }

@@ -76,6 +76,7 @@ function failure(store, c, m) {
   let why = reasonText(m.reason);
   if (c.type === PERSON && UNWANTED.includes(m.reason)) why = t('unwanted');
   else if (!m.reason && (m.picture || m.attachment)) why = t('notUploaded');
+  else if (!m.reason) why = t('captionAlone');
   return [t('notSent', { why }), ' · ', button('resend', 'sendAgain'), ' · ', button('discard', 'discard')];
 }
 

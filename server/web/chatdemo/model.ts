@@ -42,6 +42,8 @@ export interface Mention {
 
 export interface Picture {
   file: string;
+  /** Empty unless it has the ending of a picture. */
+  name: string;
   width: number;
   height: number;
 }

@@ -5,6 +5,8 @@ import { t } from './i18n.js';
 import type { Attachment, Chat, Media, Message, Picture, Store, View } from './model.js';
 
 const SIDE_PX = 260;
+/** A picture that is so many times as long as it is wide is scrolled in the enlarged view, where it would else be too small to read. */
+const LONG = 2.5;
 
 export interface MediaView {
   node: HTMLElement;
@@ -14,8 +16,8 @@ export interface MediaView {
 
 // A link expires, so it is asked for at the click.
 async function download(store: Store, c: Chat, { local, attachment, picture }: Media): Promise<void> {
-  const name = attachment?.name || (picture ? '' : 'file'); // The browser names a picture by its type.
-  const href = local ? URL.createObjectURL(local) : await store.connection.fileUrl(c, (attachment ?? picture)?.file, name || undefined);
+  const name = (attachment ?? picture)?.name || (picture ? 'picture' : 'file'); // The browser adds the ending of the type.
+  const href = local ? URL.createObjectURL(local) : await store.connection.fileUrl(c, (attachment ?? picture)?.file, name);
   h('a', { href, download: name, target: '_blank', rel: 'noopener noreferrer' }).click();
   if (local) URL.revokeObjectURL(href);
 }
@@ -25,7 +27,10 @@ function enlarge(store: Store, c: Chat, m: Media): HTMLDialogElement {
   const close = toolButton('close', t('close'), () => dialog.close(), { id: 'close-viewer', autofocus: true });
   const save = toolButton('download', t('download'), () => store.attempt(download(store, c, m)), { id: 'save-picture' });
   const dialog: HTMLDialogElement = modal(t('enlarged'), image, h('div', { class: 'corner' }, save, close));
+  const { width, height } = m.picture as Picture;
   dialog.className = 'viewer';
+  dialog.classList.toggle('tall', height > LONG * width);
+  dialog.classList.toggle('wide', width > LONG * height);
   dialog.addEventListener('click', ({ target }) => (target === dialog || target === image) && dialog.close());
   dialog.addEventListener('close', store.connection.showMedia(image, m, { full: true, onError: () => store.emit('problem', t('pictureMissing')) }));
   return dialog;

@@ -79,6 +79,15 @@ struct StreamEnd : detail::Growing {
     bool is_private = false; // only its writer may see the text
 };
 
+// An item of msg.unread: a chat that has stayed unread for webhook.unreadAfter.
+struct Reminder : detail::Growing {
+    std::string uid;
+    ChannelName channel; // In a person chat, it names the other user.
+    uint64_t unread = 0;
+    std::vector<Message> messages; // up to five, newest first
+};
+
+using ReminderHook = std::function<void(std::vector<Reminder>, HookAck)>;
 using StreamEndHook = std::function<void(std::vector<StreamEnd>, HookAck)>;
 using ReportHook = std::function<void(std::vector<MessageReport>, HookAck)>;
 using GroupHook = std::function<void(std::vector<GroupEvent>, HookAck)>;
@@ -184,6 +193,15 @@ inline StreamEnd stream_end(Json j)
             j["stream_private"].is_true()};
 }
 
+inline Reminder reminder(Json j)
+{
+    return {{},
+            j["uid"].text(),
+            {j["channel_id"].text(), j["channel_type"].number<uint8_t>()},
+            j["unread"].number(),
+            each_item(j["messages"], hook_message)};
+}
+
 inline void run_hook(const Hooks &hooks, LateHooks &late, Reply reply,
                      std::shared_ptr<wkim_node> node)
 {
@@ -202,7 +220,7 @@ inline void run_hook(const Hooks &hooks, LateHooks &late, Reply reply,
     } else if (event == "msg.offline" && hooks.offline) {
         hooks.offline(hook_message(body), each_item(body["to_uids"], &Json::text), std::move(ack));
     } else if (event == "msg.push" || event == "msg.report" || event == "group.change" ||
-               event == "msg.stream") {
+               event == "msg.stream" || event == "msg.unread") {
         if (const auto hook = late[event]) // a copy: it may replace itself
             hook(body, std::move(ack));
     } else if (event == "msg.notify" && hooks.stored) {

@@ -205,7 +205,8 @@ public:
         };
         return Done{};
     }
-    // Likewise. The key webhook.inProcessEvents must list msg.report, group.change or msg.stream.
+    // Likewise. The key webhook.inProcessEvents must list msg.report, group.change, msg.stream or
+    // msg.unread.
     Result<> on_report(ReportHook hook)
     {
         return on_batch("msg.report", std::move(hook), MessageReport::from_json);
@@ -217,6 +218,10 @@ public:
     Result<> on_stream_end(StreamEndHook hook)
     {
         return on_batch("msg.stream", std::move(hook), detail::stream_end);
+    }
+    Result<> on_unread(ReminderHook hook)
+    {
+        return on_batch("msg.unread", std::move(hook), detail::reminder);
     }
     // Each replaces the function before it.
     void on_message(std::invocable<Message> auto f) // stored from now on, the program's own too

@@ -14,6 +14,7 @@ const (
 	reportEvent   = "msg.report"
 	groupEvent    = "group.change"
 	streamEvent   = "msg.stream"
+	unreadEvent   = "msg.unread"
 )
 
 // GroupEvent is an item of group.change. The fields from Ban on belong to single actions.
@@ -79,6 +80,40 @@ func (n *Node) OnStreamEnd(handler func(context.Context, []StreamEnd) error) err
 	})
 }
 
+// Reminder is an item of msg.unread: a chat that has stayed unread for webhook.unreadAfter.
+type Reminder struct {
+	_        struct{} // fields may be added
+	UID      string
+	Channel  Channel // In a person chat, it names the other user.
+	Unread   uint64
+	Messages []*Message // up to five, newest first
+}
+
+type hookReminder struct {
+	UID         string
+	ChannelID   string      `json:"channel_id"`
+	ChannelType ChannelType `json:"channel_type"`
+	Unread      uint64
+	Messages    []hookMessage
+}
+
+// OnUnread is OnReport for the event msg.unread.
+func (n *Node) OnUnread(handler func(context.Context, []Reminder) error) error {
+	if handler == nil {
+		return invalid("the handler is nil")
+	}
+	return onBatch(n, unreadEvent, func(ctx context.Context, items []hookReminder) error {
+		reminders := make([]Reminder, len(items))
+		for i, item := range items {
+			reminders[i] = Reminder{UID: item.UID, Channel: Channel{ID: item.ChannelID, Type: item.ChannelType}, Unread: item.Unread}
+			for _, m := range item.Messages {
+				reminders[i].Messages = append(reminders[i].Messages, m.message())
+			}
+		}
+		return handler(ctx, reminders)
+	})
+}
+
 type batchHandler func(ctx context.Context, body []byte) error
 
 func onBatch[T any](n *Node, event string, handler func(context.Context, []T) error) error {
@@ -109,7 +144,7 @@ func (d *dispatcher) handleBatch(ctx context.Context, r hookRequest) error {
 	handler := d.listed[r.event]
 	d.mu.Unlock()
 	if handler == nil {
-		return errors.New("OnReport, OnGroupChange or OnStreamEnd has not been called yet")
+		return errors.New("OnReport, OnGroupChange, OnStreamEnd or OnUnread has not been called yet")
 	}
 	return handler(ctx, r.body)
 }

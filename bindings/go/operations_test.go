@@ -90,3 +90,12 @@ func TestIteratorsYieldEachItemOnce(t *testing.T) {
 	node.Viewer("eve").AllHistory(ctx, room, wkim.HistoryScan{})(func(_ *wkim.Message, err error) bool { refused = err; return true })
 	is(t, refused, wkim.ErrDenied)
 }
+
+func TestAHandlerGetsAReminder(t *testing.T) {
+	ctx, s := startService(t, serviceOptions(t, "webhook: {inProcessEvents: [msg.unread], unreadAfter: 1s}"))
+	reminders := make(chan wkim.Reminder, 9)
+	must(t, s.OnUnread(func(_ context.Context, r []wkim.Reminder) error { reminders <- r[0]; return nil }))
+	id := say(ctx, s.Node, "bob", wkim.Person("ann"), "hello").ID
+	r := receive(t, reminders)
+	same(t, []any{r.UID, r.Channel == wkim.Person("bob"), r.Unread, r.Messages[0].ID == id}, "[ann true 1 true]")
+}

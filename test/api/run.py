@@ -63,6 +63,7 @@ SUITES = [
     ("test_shown", [], [], 300),
     ("test_visibility", ["Coverage", "LiveEvents"], [], 300),
     ("test_long_lists", None, [], 300),
+    ("test_reminders", None, [], 300),
     ("test_pins", None, [], 300),
     ("test_polls", None, [], 300),
     ("test_readers", None, [], 300),

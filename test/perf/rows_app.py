@@ -30,7 +30,7 @@ USERS = 1000
 SESSIONS, SESSIONS_PER_S = 500, 10  # two cores carry this rate with room to spare
 # The threads that a node starts on four cores, whatever this machine has.
 FOUR_CORES = {"limits.shards": "3", "limits.wsThreads": "2", "limits.httpThreads": "2", "storage.writeThreads": "1"}
-ONE_SHARD, ONE_NODE = "one-shard", "one-node"  # sides that run this build with that one difference
+ONE_SHARD, ONE_NODE, REMINDING = "one-shard", "one-node", "reminding"  # sides that run this build with that one difference
 SESSION_EVERY_S = 600  # how often a user opens the app, for users_per_core
 POLL_S = 60  # how often the adapter asks for changes
 OPENED = 3  # conversations in a session, beside the active group
@@ -228,7 +228,7 @@ def whole_app(run: Run) -> Figures:
         app = App(cluster, proxy)
         try:
             figures = await app.measure(run.scaled(SESSIONS))
-            return figures if run.side in (ONE_SHARD, ONE_NODE) else figures | await app.failover()
+            return figures if run.side in (ONE_SHARD, ONE_NODE, REMINDING) else figures | await app.failover()
         finally:
             for device in app.devices:
                 device.disconnect()
@@ -236,9 +236,10 @@ def whole_app(run: Run) -> Figures:
     random.seed(1)
     cluster = aged_cluster(run.program, max(GROUP_SIZES) * run.scaled(USERS // max(GROUP_SIZES)), 1 if run.side == ONE_NODE else 3)
     threads = FOUR_CORES | ({"limits.shards": "1"} if run.side == ONE_SHARD else {})
+    reminding = {"webhook.unreadAfter": "10s"} if run.side == REMINDING else {}   # most are due within the run
     with back_end(take) as url:
         try:
-            cluster.start({"webhook.httpAddr": url, "push.httpAddr": url, "push.badge": "true", "connIdleTime": "30m", **threads})
+            cluster.start(reminding | {"webhook.httpAddr": url, "push.httpAddr": url, "push.badge": "true", "connIdleTime": "30m", **threads})
             proxy = Proxy(run.folder, cluster.nodes)
             proxy.wait()
             figures = asyncio.run(main())
@@ -246,7 +247,8 @@ def whole_app(run: Run) -> Figures:
         finally:
             for node in cluster.nodes:  # without a majority, an orderly stop would wait for its time limit
                 node.stop(signal.SIGKILL)
-    if not all(counts[event] for event in ("msg.notify", "msg.offline", "user.onlinestatus", "msg.push")):
+    events = ["msg.notify", "msg.offline", "user.onlinestatus", "msg.push", *(["msg.unread"] if reminding else [])]
+    if not all(counts[event] for event in events):
         raise Failed(f"some events have not come: {dict(counts)}")
     return figures | {"badge_percent": 100 * counts["badges"] / counts["devices"]}
 
@@ -319,6 +321,31 @@ def badges(run: Run) -> Figures:
             "badge_percent": 100 - 100 * burst.count(None) / len(burst)}
 
 
+def reminders(run: Run) -> Figures:
+    """The CPU time of a reminder, on a node with few and with twenty times as many chats that are unread and not due."""
+    arrivals: queue.Queue[Any] = queue.Queue()
+    batch = run.scaled(500)
+
+    def remind(sender: str, chats: int) -> float:
+        Api(server.nodes[0].http).send_batch(sender, [f"user{i}" for i in range(chats)], payload())
+        cpu, left = server.cpu_s(), chats
+        while left > 0:
+            try:
+                left -= len(arrivals.get(timeout=LIMIT_S))
+            except queue.Empty:
+                raise Failed(f"{left} reminders have not come") from None
+        return 1e6 * (server.cpu_s() - cpu) / chats
+
+    with back_end(lambda _, body: arrivals.put(body)) as url, \
+            servers(run, 1, {"webhook.httpAddr": url, "webhook.focusEvents": "msg.unread", "webhook.unreadAfter": "2s"}) as server:
+        remind("first", batch)
+        few = remind("second", batch)
+        for i in range(18):
+            remind(f"more{i}", batch)
+        many = remind("last", batch)
+    return {"us_each": few, "growth_percent": 100 * many / few}
+
+
 RECONNECT = "login, list and total with 200 conversations and nothing new"
 ROWS = {
     "app": Row("a whole app on three nodes with three shards each, behind Caddy, then kill -9 of one", whole_app,
@@ -328,6 +355,10 @@ ROWS = {
     "app-shards": Row("the app with three shards a node and with one", whole_app, reference=ONE_SHARD,
                       targets={"us_each": "<= 1.15"}),
     "app-single": Row("the app on one node and on three", whole_app, side=ONE_NODE, reference="build"),
+    "app-reminders": Row("the app with webhook.unreadAfter and without", whole_app, side=REMINDING, reference="build",
+                         targets={"us_each": "<= 1.1"}),
+    "reminders": Row("500 reminders beside 500 and beside 10,000 unread chats", reminders, reference="build",
+                     targets={"growth_percent": "build <= 150"}),
     "reconnect": Row(RECONNECT, functools.partial(reconnects, nodes=1), targets={"us_each": "<= 1.1"}),
     "reconnect-cluster": Row("three nodes, " + RECONNECT, functools.partial(reconnects, nodes=3),
                              targets={"us_each": "<= 1.1"}),

@@ -674,7 +674,8 @@ static void a_reported_sender_is_erased()
                    {"wsAddr", "ws://127.0.0.1:0"},
                    {"httpAddr", "127.0.0.1:0"},
                    {"manager.on", "false"},
-                   {"webhook.inProcessEvents", "msg.report group.change msg.stream"}}};
+                   {"webhook.unreadAfter", "1s"},
+                   {"webhook.inProcessEvents", "msg.report group.change msg.stream msg.unread"}}};
     Service node = Service::start({.node = options}).value();
     Operations operations(node);
     std::string sender, change;
@@ -691,6 +692,13 @@ static void a_reported_sender_is_erased()
         end = ends.at(0).state + " " + ends[0].text;
         ack.done();
     }));
+    std::string reminded;
+    CHECK(node.on_unread([&](const std::vector<Reminder> &reminders, HookAck ack) {
+        reminded = reminders.at(0).uid + " by " + reminders[0].messages.at(0).from;
+        ack.done();
+    }));
+    say(node, "bob", person("cleo"), "hello");
+    EVENTUALLY(node, reminded == "cleo by bob");
     Stream answer(node, "bot", person("dan"));
     answer.open("{}").get();
     answer.append("42").get();

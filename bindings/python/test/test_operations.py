@@ -117,6 +117,13 @@ class Operations(Served):
         [end] = ends.get(timeout=LIMIT)
         self.assertEqual((end.message.from_uid, end.state, end.text, end.private), ("bot", "finished", "It is 42", False))
 
+    def test_a_callback_gets_a_reminder(self):
+        reminders = queue.Queue()
+        node = self.serve({"webhook.unreadAfter": "1s"}, on_unread=reminders.put)
+        node.send("ann", "hello", from_uid="bob")
+        [one] = reminders.get(timeout=LIMIT)
+        self.assertEqual((one.uid, one.channel_id, one.unread, [m.text for m in one.messages]), ("ann", "bob", 1, ["hello"]))
+
     def test_a_failing_receiver_neither_holds_up_the_other_nor_loses_events(self):
         receiver, stored, offline, works = self.receiver(), [], [], True
 

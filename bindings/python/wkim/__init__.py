@@ -11,7 +11,7 @@ from ._abi import Err as ErrorCode
 from ._admit import EditOffer, Replace, Verdict
 from ._backup import check_backup, restore, restore_online
 from ._batch import Outgoing
-from ._hooks import DataSource, HookMessage, Offline, Push, PushTarget, StreamEnd
+from ._hooks import DataSource, HookMessage, Offline, Push, PushTarget, Reminder, StreamEnd
 from ._ids import file_prefix, is_valid_channel_id, is_valid_uid
 from ._library import Conflict, Error, LIB, Refused
 from ._library import version as _version
@@ -39,7 +39,7 @@ __all__ = ["Backup", "ChannelFlag", "ChannelInfo", "ChannelName", "ChannelPositi
            "TraceRefusal", "TraceStored", "UNLIMITED", "Unread", "Verdict", "check_backup", "is_valid_channel_id",
            "GroupInfo", "GroupWho", "Groups", "NewGroup", "People", "Profile", "Report", "Role",
            "GroupHistory", "GroupJoining", "GroupPreview",
-           "File", "file_prefix", "Erasure", "GroupEvent", "StreamEnd", "Health", "HealthProblem",
+           "File", "file_prefix", "Erasure", "GroupEvent", "StreamEnd", "Reminder", "Health", "HealthProblem",
            "is_valid_uid", "restore", "restore_online",
            "Edited", "Reaction", "Replication", "UpdatePage", "Updates", "Action", "EditOffer",
            "CatchUpPage", "PinsCatchUpPage", "Change", "ChangeKind", "Thread", "View", "ViewPage",

@@ -69,6 +69,16 @@ class StreamEnd:
 
 
 @dataclass(frozen=True)
+class Reminder:
+    """An item of msg.unread: a chat that has stayed unread for webhook.unreadAfter."""
+    uid: str
+    channel_id: str  # In a person chat, it is the other user's uid.
+    channel_type: int
+    unread: int
+    messages: list[HookMessage]  # up to five, newest first
+
+
+@dataclass(frozen=True)
 class PushTarget(PushDevice):
     """A device to notify."""
     mentioned: bool = False
@@ -126,6 +136,11 @@ def _read_stream_end(body: dict[str, Any]) -> StreamEnd:
     return StreamEnd(_read_message(body), body["event_meta"]["state"], text, bool(body.get("stream_private")))
 
 
+def _read_reminder(body: dict[str, Any]) -> Reminder:
+    messages = [_read_message(message) for message in body["messages"]]
+    return Reminder(body["uid"], body["channel_id"], body["channel_type"], body["unread"], messages)
+
+
 def _read_status(text: str) -> Presence:
     uid, *numbers = text.rsplit("-", 5)
     device_flag, online, conn_id, device_count, user_count = map(int, numbers)
@@ -137,6 +152,7 @@ READERS: dict[str, Callable[[Any], object]] = {
     "msg.push": read_push,
     "msg.report": lambda body: [read_report(row) for row in body],
     "msg.stream": lambda body: [_read_stream_end(row) for row in body],
+    "msg.unread": lambda body: [_read_reminder(row) for row in body],
     "group.change": lambda body: [from_json(GroupEvent, row) for row in body],
     "msg.notify": lambda body: [_read_message(message) for message in body],
     "user.onlinestatus": lambda body: [_read_status(text) for text in body]}
@@ -167,10 +183,10 @@ class Hooks:
                  dead_letter: Optional[Function], source: Optional[DataSource],
                  discovery: Optional[Mapping[str, Provider]], push: Optional[Function] = None,
                  report: Optional[Function] = None, group: Optional[Function] = None,
-                 stream: Optional[Function] = None) -> None:
+                 stream: Optional[Function] = None, unread: Optional[Function] = None) -> None:
         source = source or DataSource()
         self.events = _present({"msg.offline": offline, "msg.notify": notify, "user.onlinestatus": status,
-                                "msg.report": report, "group.change": group, "msg.stream": stream})
+                                "msg.report": report, "group.change": group, "msg.stream": stream, "msg.unread": unread})
         self.questions = _present({"getSubscribers": source.subscribers, "getWhitelist": source.allowlist,
                                    "getBlacklist": source.denylist, "getChannelInfo": source.channel_flags,
                                    "getSystemUIDs": source.system_uids})

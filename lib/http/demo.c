@@ -28,6 +28,18 @@ static const char *demo_setting(const struct wk_req *r, const char *key)
     return wkim_config_get(r->thread->http->client_api->config, key);
 }
 
+static bool demo_clients_write_to(const wkim_config *cfg, const char *channel_type)
+{
+    const char *listed;
+    size_t i = 0;
+
+    for (; i < wkim_config_list(cfg, "clients.channelTypes", i, &listed); i++) {
+        if (strcmp(listed, channel_type) == 0)
+            return true;
+    }
+    return i == 0; /* an empty list allows every type */
+}
+
 void wk_demo_put_features(struct wk_req *r, struct wk_jsonbuf *b)
 {
     const char *port = strrchr(demo_setting(r, "clientApi.addr"), ':');
@@ -42,6 +54,8 @@ void wk_demo_put_features(struct wk_req *r, struct wk_jsonbuf *b)
     wk_jsonbuf_member_u64(b, "bans",
                           !port || wkim_config_int(api->config, "clients.adminsModerate"));
     wk_jsonbuf_member_u64(b, "stops", !port || api->streams);
+    wk_jsonbuf_member_u64(b, "search", wkim_config_int(api->config, "search.on") != 0);
+    wk_jsonbuf_member_u64(b, "rooms", demo_clients_write_to(api->config, "9"));
     wk_jsonbuf_member_cstr(b, "visitor_suffix",
                            visitors ? demo_setting(r, "customerService.visitorsSuffix") : "");
 }

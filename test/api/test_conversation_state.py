@@ -294,6 +294,22 @@ class Cached(srv.Running, unittest.TestCase):
             self.bob.ok(READ, message_seq=read)
             self.assertEqual(self.counts(), [unread] * 6)
 
+    def test_a_recalled_message_is_not_unread(self):
+        self.start()
+        self.ann.ok("/channel", subscribers=["ann", "bob"])
+        # A few messages are counted from the channel's summary, and many from a cached block.
+        for sent, recalled, unread in (3, [2], 2), (0, [2, 3], 1), (60, [], 61), (0, [1], 60), (1, [40, 64], 59):
+            for _ in range(sent):
+                self.loud()
+            ids = {m["message_seq"]: m["message_idstr"] for m in self.ann.history(limit=100)}
+            self.counts()
+            for seq in recalled:
+                self.ann.ok("/message/revoke", message_id=ids[seq])
+            self.assertEqual(self.counts(), [unread] * 6)
+        self.assertEqual(self.server.stop(), 0)
+        self.server.start()
+        self.assertEqual(self.counts(), [59] * 6)
+
 
 if __name__ == "__main__":
     unittest.main()

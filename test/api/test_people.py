@@ -137,7 +137,7 @@ class OneNode(People, srv.Running, unittest.TestCase):
         self.assertEqual(self.ann.refusal("/profile/set", name_locked=False), (403, "forbidden"))
         self.ann.ok("/profile/set", extra="new")
         seen = [caller.ok("/profiles", uids=["ann"])["users"][0] for caller in (self.ann, self.bob)]
-        self.assertEqual([(p["name"], p.get("name_locked")) for p in seen], [("darn", True), ("darn", None)])
+        self.assertEqual([(p["name"], p.get("name_locked")) for p in seen], [("darn", True)] * 2)
 
         self.ok("/group/member", **ROOM, member="ann", role="owner")
         bob = self.connect(self.bob)

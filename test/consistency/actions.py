@@ -75,6 +75,7 @@ def revoke(w, message):
     w.change("/message/revoke", {**message.channel.address(), "message_id": message.id})
     message.version += not message.recalled
     message.recalled, message.reactions = True, set()
+    message.counts = w.conversation["countQuiet"]
 
 
 @action(3)

@@ -14,6 +14,8 @@ export interface ProfileRow {
   /** A URL or a file id. */
   avatar: string;
   extra: string;
+  /** Only the back-end can change the name. */
+  name_locked?: true;
 }
 
 export interface ChannelProfile extends ProfileRow {
@@ -130,8 +132,9 @@ export class Profiles {
   }
 
   // A slow response must not replace that of a later request. The clock may have been set back.
-  private store(entry: Entry, { name = '', avatar = '', extra = '' }: ProfileRow, readAt: number): void {
-    if (readAt >= entry.readAt || entry.readAt > Date.now()) Object.assign(entry, { row: { name, avatar, extra }, readAt, cached: false });
+  private store(entry: Entry, { name = '', avatar = '', extra = '', name_locked }: ProfileRow, readAt: number): void {
+    const row = { name, avatar, extra, ...name_locked && { name_locked } };
+    if (readAt >= entry.readAt || entry.readAt > Date.now()) Object.assign(entry, { row, readAt, cached: false });
   }
 
   private async resolve(entry: Entry, maxAgeMs: number = FRESH_MS): Promise<ChannelProfile> {

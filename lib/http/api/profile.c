@@ -126,13 +126,15 @@ void wk_profile_json(struct wk_jsonbuf *b, const wkim_profile *p)
     wk_jsonbuf_str(b, p->avatar);
     wk_jsonbuf_lit(b, ",\"extra\":");
     wk_jsonbuf_str(b, p->extra);
+    if (p->name_locked)
+        wk_jsonbuf_lit(b, ",\"name_locked\":true");
 }
 
 static void profile_put_rest(struct wk_jsonbuf *b, const wkim_profile *p)
 {
     wk_jsonbuf_char(b, ',');
     wk_profile_json(b, p);
-    wk_jsonbuf_lit(b, p->name_locked ? ",\"name_locked\":true}," : "},");
+    wk_jsonbuf_lit(b, "},");
 }
 
 static void profile_on_list(struct wk_http_call *c, const wkim_reply *reply)

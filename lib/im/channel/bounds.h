@@ -23,10 +23,11 @@ uint64_t im_read_to(uint64_t read, uint64_t forced, uint64_t own);
 void im_hole_key(struct wk_buf *out, const struct wk_channel_key *key, uint64_t seq);
 /* Whether the message is expired and leaves the history (im_may_expire).  Any thread */
 bool im_hidden(const struct im *im, const struct wk_record *r, uint64_t now_ms);
-/* Whether unread counts leave the message out (conversation.countQuiet).  Any thread */
+/* Whether unread counts leave the message out (conversation.countQuiet).  A recall makes a message
+ * quiet.  Any thread */
 static inline bool im_is_quiet(const struct im *im, const struct wk_record *r)
 {
-    return im->opt.quiet_uncounted && !(r->flags & WKIM_FLAG_RED_DOT);
+    return im->opt.quiet_uncounted && (!(r->flags & WKIM_FLAG_RED_DOT) || r->revoker.n);
 }
 /* The row that says when a message with a time limit is over, and its key. */
 void im_expiry_key(struct wk_buf *out, uint64_t over_ms, const struct wk_channel_key *key,

@@ -1,9 +1,9 @@
 /* A reader copies a block out of the cache, adds what it sees, and merges it back.  Every bit is a
  * lasting fact, because no message is inserted among older ones and none changes its time limit.
  *
- * Only "these are all the holes" can become false.  Apply therefore marks a new hole in the block
- * if that is cached, and a reader makes the claim only if the entry was there before it read the
- * holes, and no deletion was then on its way to the store. */
+ * Only "these are all the holes" and "this message is not quiet" can become false.  Apply therefore
+ * marks a new hole or a recall in the block if that is cached, and a reader makes such a claim only
+ * if the entry was there before it read, and no such change was then on its way to the store. */
 #include "im/channel/gaps.h"
 #include "im/channel/cache.h"
 #include "im/channel/expiring.h"
@@ -42,6 +42,7 @@ struct walk {
     /* The block under way: */
     uint64_t base;
     uint64_t serial; /* of its entry; 0: it has none */
+    bool settled;    /* when it was opened, the store showed every recall */
     struct block block;
     uint64_t wanted[WORDS];
 };
@@ -66,7 +67,8 @@ static wkim_slice gaps_name(struct wk_key *k, const struct im_slot *is,
     return wk_key_slice(k);
 }
 
-void im_gaps_note_hole(struct im_slot *is, const struct wk_channel_key *key, uint64_t seq)
+static void gaps_note(struct im_slot *is, const struct wk_channel_key *key, uint64_t seq,
+                      struct word bits)
 {
     struct wk_key k;
 
@@ -74,9 +76,24 @@ void im_gaps_note_hole(struct im_slot *is, const struct wk_channel_key *key, uin
         return;
     atomic_store(&is->new_holes, true);
     struct im_cached *e = im_cache_enter(is->im->gaps, gaps_name(&k, is, key, seq), 0);
-    if (e)
-        gaps_word((struct block *)e->value, seq)->deleted |= gaps_bit(seq);
+    if (e) {
+        struct word *word = gaps_word((struct block *)e->value, seq);
+
+        word->deleted |= bits.deleted;
+        word->quiet |= bits.quiet;
+    }
     im_cache_leave(is->im->gaps, e);
+}
+
+void im_gaps_note_hole(struct im_slot *is, const struct wk_channel_key *key, uint64_t seq)
+{
+    gaps_note(is, key, seq, (struct word){ .deleted = gaps_bit(seq) });
+}
+
+void im_gaps_note_recall(struct im_slot *is, const struct wk_channel_key *key, uint64_t seq)
+{
+    if (is->im->opt.quiet_uncounted)
+        gaps_note(is, key, seq, (struct word){ .quiet = gaps_bit(seq) });
 }
 
 /* Forgets what does not hold at this time.  A clock that is set back brings messages back. */
@@ -118,6 +135,7 @@ static void gaps_open(struct walk *w, uint64_t seq)
         w->serial = e->serial;
     }
     im_cache_leave(cache, e);
+    w->settled = !atomic_load(&w->g->is->new_holes);
 }
 
 /* Also takes the holes that have come meanwhile: their messages were missed by the scan. */
@@ -136,7 +154,8 @@ static void gaps_close(struct walk *w)
         ours->deleted = theirs->deleted |= ours->deleted;
         theirs->expired |= ours->expired;
         theirs->quiet |= ours->quiet;
-        theirs->checked |= ours->checked;
+        if (w->settled)
+            theirs->checked |= ours->checked;
         if (ours->until_ms < theirs->until_ms)
             theirs->until_ms = ours->until_ms;
     }

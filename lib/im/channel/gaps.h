@@ -41,4 +41,6 @@ int im_gaps_count(const struct im_gaps *g, uint64_t after, struct im_red_dots *r
                   struct im_gap_count *out);
 /* In apply, with each row of IM_TABLE_HOLE. */
 void im_gaps_note_hole(struct im_slot *is, const struct wk_channel_key *key, uint64_t seq);
+/* In apply, when a message is recalled. */
+void im_gaps_note_recall(struct im_slot *is, const struct wk_channel_key *key, uint64_t seq);
 #endif

@@ -1,5 +1,6 @@
 /* A run of consecutive messages of a channel, none of which is quiet (im_is_quiet).  An unread
- * count within the run need not read them.  No message changes its red dot, so a run stays true. */
+ * count within the run need not read them.  Only a recall ends a run, and that drops the channel's
+ * summary, which holds it. */
 #ifndef WK_IM_CHANNEL_RED_DOTS_H
 #define WK_IM_CHANNEL_RED_DOTS_H
 #include <stdint.h>

@@ -12,7 +12,7 @@ struct filling {
     struct im_head head;
     uint64_t limit;
     struct im_red_dots *red_dots;
-    bool notes_red_dots;
+    const struct im *im;
 };
 
 static bool heads_take(void *arg, const struct wk_record *r, wkim_slice record)
@@ -20,7 +20,7 @@ static bool heads_take(void *arg, const struct wk_record *r, wkim_slice record)
     struct filling *f = arg;
     struct im_heads_scan *s = f->scan;
 
-    if (f->notes_red_dots && (r->flags & WKIM_FLAG_RED_DOT))
+    if (f->im->opt.quiet_uncounted && !im_is_quiet(f->im, r))
         im_red_dots_add(f->red_dots, r->message_seq - 1, r->message_seq);
     if (!f->head.newest_seq) {
         f->head.newest_seq = r->message_seq;
@@ -94,10 +94,7 @@ static int heads_read_unread(struct im_slot *is, struct filling *f, const struct
 int im_heads_read(struct im_slot *is, struct im_heads_scan *s, const struct im_state_entry *e,
                   struct im_red_dots *red_dots, struct wk_buf *out)
 {
-    struct filling f = { .scan = s,
-                         .limit = e->count,
-                         .red_dots = red_dots,
-                         .notes_red_dots = is->im->opt.quiet_uncounted };
+    struct filling f = { .scan = s, .limit = e->count, .red_dots = red_dots, .im = is->im };
     const struct im_shown shown = { .key = e->item.key,
                                     .from = e->item.from,
                                     .hidden = e->item.hidden,

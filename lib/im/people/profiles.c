@@ -198,7 +198,7 @@ static int profiles_append(struct im_slot *is, const struct query *q, wkim_slice
         if (rc != WKIM_OK)
             failure = rc;
         if (reader.n && key.type == WKIM_CHANNEL_PERSON && !wk_slice_eq(key.id, reader))
-            p.flags = 0;
+            p.flags &= WKIM_PROFILE_NAME_LOCKED; /* it tells others that they can trust the name */
         if (out)
             im_profile_encode(out, &p);
     }

@@ -3,10 +3,12 @@
 #include "crypto/crypto.h"
 #include "im/channel/channel.h"
 #include "im/channel/due.h"
+#include "im/channel/gaps.h"
 #include "im/channel/mention.h"
 #include "im/channel/pins.h"
 #include "im/channel/revision.h"
 #include "im/channel/roles.h"
+#include "im/channel/summary.h"
 #include "im/event/event.h"
 #include "im/message/message.h"
 #include "im/update/spelling.h"
@@ -193,6 +195,8 @@ static int apply_revoke(struct change *x)
         wk_row_delete_prefix(x->txn, x->slot, IM_TABLE_REACTION,
                              im_key_with_number(&k, &x->u.key, x->u.seq));
     x->row.counts.n = 0;
+    im_gaps_note_recall(x->is, &x->u.key, x->u.seq);
+    im_summary_drop(x->is, &x->u.key);
     m->revoker = x->u.uid;
     m->setting &= (uint8_t)~WKIM_SETTING_STREAM;
     int rc = apply_replace(x);

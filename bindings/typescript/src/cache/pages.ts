@@ -153,12 +153,12 @@ export class Pages {
     return this.chats.get(channel.getChannelKey())?.cursor;
   }
 
-  /** How many messages of others with a red dot the pages have above `from` and up to `to`. */
+  /** How many messages of others that count as unread the pages have above `from` and up to `to`. */
   countReceived(channel: wk.Channel, from: number, to: number): number {
     const chat = this.chats.get(channel.getChannelKey());
     const seqs = new Set<number>();
     chat?.pages.forEach((page) => this.windowOf(chat, page).entries.forEach(({ at, message, hidden }) => {
-      if (at > from && at <= to && !hidden && !message.send && message.header.reddot) seqs.add(at);
+      if (at > from && at <= to && !hidden && !message.send && message.header.reddot && !message.remoteExtra.revoke) seqs.add(at);
     }));
     return seqs.size;
   }

@@ -1,9 +1,9 @@
 /* IM_REMIND_CHECK: who of one page of a channel's members gets a reminder for a period.
  *
  * It reads a sample of the channel's messages first: the last ones of the period, which decide, and
- * the newest ones, which the reminder names.  Then it asks the members' slots how far each has read,
- * and whom among the sample's senders they have blocked.  Usually everybody has read, and that is
- * all.  The check only reads, so it can be repeated at any time. */
+ * the newest ones, which the reminder names.  Then it asks the members' slots how far each has
+ * read, and whom among the sample's senders they have blocked.  Usually everybody has read, and
+ * that is all.  The check only reads, so it can be repeated at any time. */
 #include "im/remind/remind.h"
 #include <sys/param.h>
 #include "cluster/scatter.h"
@@ -34,7 +34,7 @@ struct check {
     struct im_audience *audience;
     struct wk_row_channel channel;
     struct im_gaps history;
-    uint64_t due_seq; /* the period's last message */
+    uint64_t due_seq;                  /* the period's last message */
     struct sampled sample[SAMPLE_MAX]; /* newest first */
     struct wk_buf senders;             /* (str uid)*, one for each of them */
     uint32_t n_sampled, n_scanned, n_members;
@@ -233,7 +233,8 @@ static void check_find_unread(struct user *u)
 
     for (uint32_t i = 0; i < k->n_sampled && k->sample[i].seq > read_to; i++) {
         const bool is_own = wk_slice_eq(wk_cursor_str(&senders), u->reader.uid);
-        if (is_own || u->reader.blocked >> i & 1 || !check_is_shown_to(&k->sample[i], u->reader.uid))
+        if (is_own || u->reader.blocked >> i & 1 ||
+            !check_is_shown_to(&k->sample[i], u->reader.uid))
             continue;
         if (u->n_named < NAMED_MAX)
             u->named[u->n_named++] = k->sample[i].seq;
@@ -299,13 +300,15 @@ static int check_user(struct check *k, const struct im_remind_reader *reader, st
         return rc;
     rc = im_reminded_get(k->is, &k->period.key, reader->uid, &reminded_seq);
     if (rc == WKIM_OK)
-        rc = im_audience_receives_from(k->audience, &k->channel, reader->uid, k->due_seq, &first_seq);
+        rc = im_audience_receives_from(k->audience, &k->channel, reader->uid, k->due_seq,
+                                       &first_seq);
     if (rc != WKIM_OK)
         return rc == WKIM_EDENIED ? WKIM_OK : rc;
     u.terms.hidden = MAX(u.terms.hidden, MAX(first_seq, 1) - 1);
     check_find_unread(&u);
     if (u.is_due)
-        rc = check_scan(k, im_unread_after(&u.terms) + 1, reminded_seq, true, check_find_reminded, &u);
+        rc = check_scan(k, im_unread_after(&u.terms) + 1, reminded_seq, true, check_find_reminded,
+                        &u);
     if (rc != WKIM_OK || !u.is_due || u.is_reminded)
         return rc;
     return check_put_reminder(&u, reminded_seq, out);

@@ -5,8 +5,9 @@
 
 /* clang-format off */
 /* A channel got messages from since_ms up to, without, until_ms.  The last of them has least_seq or
- * a higher number.  This is also a row of IM_TABLE_REMIND_QUEUE, whose key is the first two fields. */
-#define IM_REMIND_PERIOD_FIELDS(X) X(u64, until_ms) X(key, key) X(u64, since_ms) X(varint, least_seq)
+ * a higher number.  This is also a row of IM_TABLE_REMIND_QUEUE, keyed by the first two fields. */
+#define IM_REMIND_PERIOD_FIELDS(X) \
+    X(u64, until_ms) X(key, key) X(u64, since_ms) X(varint, least_seq)
 IM_REQUEST(im_remind_period, IM_REMIND_PERIOD_FIELDS)
 
 /* Asks for the rows of the queue whose keys are not below `from`. */
@@ -34,7 +35,8 @@ IM_REQUEST(im_remind_readers, IM_REMIND_READERS_FIELDS)
 IM_REQUEST(im_remind_reader, IM_REMIND_READER_FIELDS)
 
 /* A row of the webhook's queue.  seqs: the messages that it names, newest first. */
-#define IM_REMINDER_FIELDS(X) X(key, key) X(uid, uid) X(u64, made_ms) X(varint, unread) X(u64s, seqs)
+#define IM_REMINDER_FIELDS(X) \
+    X(key, key) X(uid, uid) X(u64, made_ms) X(varint, unread) X(u64s, seqs)
 IM_REQUEST(im_reminder, IM_REMINDER_FIELDS)
 /* It has no effect unless the user's row of IM_TABLE_REMINDED still holds previous_seq. */
 #define IM_REMIND_PUT_FIELDS(X) X(varint, previous_seq) X(bytes, reminder)

@@ -288,11 +288,17 @@ static bool message_open_stream(struct im_slot *is, const struct wk_record *r, b
     return opened && row.push;
 }
 
-static void message_mark(struct im_slot *is, uint8_t *request, const struct im_send_head *h,
-                         const struct wk_record *r, const struct im_known *known, bool live)
+static void message_mark(struct im_slot *is, const struct im_channel *ch, uint8_t *request,
+                         const struct im_send_head *h, const struct wk_record *r,
+                         const struct im_known *known)
 {
+    const bool to_list = h->bits & IM_SEND_LIST;
+
+    if (is->im->opt.unread_after_ms && im_level(is->im) >= WK_LEVEL_9 && !to_list &&
+        message_calls_for_attention(r) && wk_slice_eq(r->channel_id, im_channel_id(ch)))
+        message_remind_later(is, ch);
     request[0] = message_leader_bits(is, h->bits, r, known);
-    if (live)
+    if (ch->row.open && !to_list)
         request[0] &= (uint8_t)~IM_SEND_OFFLINE;
     const bool push = im_pending_wanted(is->im, IM_PENDING_PUSH) && message_calls_for_attention(r);
     const bool deferred = message_open_stream(is, r, push);
@@ -509,10 +515,7 @@ enum wk_call_result im_send_admit(struct im_slot *is, struct wk_call *c,
     }
     im_mentions_expect(is, r.payload);
     im_replies_expect(is, r.topic);
-    if (is->im->opt.unread_after_ms && im_level(is->im) >= WK_LEVEL_9 && !channel.command &&
-        !(h.bits & IM_SEND_LIST) && message_calls_for_attention(&r))
-        message_remind_later(is, ch);
-    message_mark(is, c->in->p, &h, &r, known, live);
+    message_mark(is, ch, c->in->p, &h, &r, known);
     im_pace_propose(is, &send);
     const struct wk_channel_key stored = { r.channel_type, r.channel_id };
     im_checkpoint_if_due(is, channel.command ? im_channel_peek(is, &stored) : ch);

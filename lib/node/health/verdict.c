@@ -285,6 +285,7 @@ static void verdict_level(const wkim_node *n, json_t *list)
     if (level >= WK_LEVEL_FLOOR && level < WK_LEVEL_NEWEST)
         wk_problem_add(list, WK_PROBLEM_UPGRADE_AVAILABLE, 0, level,
                        "the feature level is %u, and these fixes wait for level %u: "
+                       "webhook.unreadAfter sends reminders, "
                        "a channel's limits apply without retention.on, and a user who is bound "
                        "to a channel gets its commands",
                        level, WK_LEVEL_NEWEST);

@@ -51,6 +51,8 @@ void wk_demo_put_features(struct wk_req *r, struct wk_jsonbuf *b)
     wk_jsonbuf_lit_u64(b, "{\"files\":", has_folder || *demo_setting(r, "files.s3.publicUrl"));
     wk_jsonbuf_member_u64(b, "level", wkim_node_level(wk_req_node(r)));
     wk_jsonbuf_member_u64(b, "self_service", api->self_service);
+    wk_jsonbuf_member_u64(b, "start_chats",
+                          wkim_config_int(api->config, "clients.startChats") != 0);
     wk_jsonbuf_member_u64(b, "bans",
                           !port || wkim_config_int(api->config, "clients.adminsModerate"));
     wk_jsonbuf_member_u64(b, "stops", !port || api->streams);

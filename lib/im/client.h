@@ -1,12 +1,10 @@
-/* The part of the access rule that needs no channel: clients.channelTypes and
- * clients.systemContent.  The node that a client talks to applies it, before moderation and
+/* The part of the access rule that needs no channel: clients.channelTypes, clients.systemContent
+ * and the buttons of cards.  The node that a client talks to applies it, before moderation and
  * whichever release leads the channel. */
 #ifndef WK_IM_CLIENT_H
 #define WK_IM_CLIENT_H
 #include "im/refusal.h"
 
-/* Whether any rule is on.  Any thread */
-bool im_client_is_restricted(const struct im *im);
 /* About a SEND or an edit, whose channel_id is the sender's name for the channel.  @shard */
 enum im_refusal im_client_may(struct im *im, uint32_t shard, const struct wk_record *r);
 /* Whether the rules for typing signals hold for it; r as above.  Any thread */

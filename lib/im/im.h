@@ -118,6 +118,7 @@ struct im_secret {
 struct im_client_rules {
     bool listed;        /* there is a list of types, and so no type is open to everybody */
     bool plain_content; /* no commands and no system notices */
+    bool given_chats;   /* clients.startChats is off; then `listed` is set */
     bool read_history;  /* clientApi.addr: users can make enforced reads themselves */
     bool self_service;  /* clientApi.selfService: typing and mentions have limits */
     bool admins_mute;   /* clients.adminsModerate */

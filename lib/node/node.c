@@ -347,7 +347,9 @@ static struct im_client_rules node_client_rules(const wkim_config *cfg)
     const size_t n = wkim_config_list(cfg, "clients.channelTypes", 0, NULL);
     const bool is_version2 =
         wk_preset(cfg, WK_PRESET_WUKONGIM2) && !wk_preset(cfg, WK_PRESET_WUKONGIM3);
-    struct im_client_rules rules = { .listed = n > 0,
+    const bool given_chats = !wkim_config_int(cfg, "clients.startChats");
+    struct im_client_rules rules = { .listed = n > 0 || given_chats,
+                                     .given_chats = given_chats,
                                      .deny_mutes = is_version2,
                                      .public_info = is_version2,
                                      .read_history = *wkim_config_get(cfg, "clientApi.addr"),
@@ -359,6 +361,9 @@ static struct im_client_rules node_client_rules(const wkim_config *cfg)
                                          !wkim_config_int(cfg, "clients.systemContent") };
     const char *item;
 
+    /* Without a list, anybody could write in some types.  So it is as if all were listed. */
+    for (size_t type = 1; given_chats && !n && type <= UINT8_MAX; type++)
+        rules.types[type] = true;
     for (size_t i = 0; i < n; i++) {
         (void)wkim_config_list(cfg, "clients.channelTypes", i, &item);
         rules.types[(uint8_t)strtoul(item, NULL, 10)] = true;

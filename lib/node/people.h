@@ -34,4 +34,6 @@ void wk_file_link(struct wk_buf *out, wkim_node *n, wkim_slice channel_id, uint8
 /* wkim_node_conn_kick; with `banned`, the DISCONNECT names the ban. */
 int wk_conn_kick(wkim_node *n, uint64_t node_id, wkim_slice uid, int64_t conn_id, bool silent,
                  bool banned, wkim_queue *q, uint64_t tag);
+/* Whether clients.startChats keeps the profiles of strangers from users. */
+bool wk_people_hide_strangers(const wkim_node *n);
 #endif

@@ -26,7 +26,7 @@ enum im_refusal wk_send_rules(const struct wk_node_shard *ns, const struct wk_re
         return IM_REFUSED_CHANNEL_NAME;
     if (r->payload.n > ns->node->set.payload_max)
         return IM_REFUSED_PAYLOAD_LONG;
-    return im_client_is_restricted(im) ? im_client_may(im, ns->shard->index, r) : IM_PERMITTED;
+    return im_client_may(im, ns->shard->index, r);
 }
 
 uint32_t wk_send_stages(const struct wkim_node *n, const struct wk_record *r)

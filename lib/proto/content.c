@@ -2,7 +2,7 @@
  * keys, octal and hexadecimal numbers, and wraps long ones; iOS takes UTF-16 and "99 bottles";
  * JavaScript compares [1000] and "1e3" as numbers; and either of two equal keys may win.  So this
  * file imitates none of them.  It lets a payload pass if all must read it alike and its type is
- * plain, or if none can find a type in it. */
+ * plain, or if none can find a type in it.  The same holds for the buttons of a card. */
 #include "proto/content.h"
 
 #include <stdlib.h>
@@ -13,6 +13,14 @@
 
 enum { COMMAND = 99, NOTICE_FIRST = 1000, NOTICE_LAST = 2000, TYPING_BYTES_MAX = 1024 };
 enum { END = -1, ANY = -2, BYTE_ORDER_MARK = 0xfeff, CJK_FIRST = 0x3040, CJK_LAST = 0x9fff };
+enum { LONG_S = 0x17f };
+
+/* A key of the payload's own object, some of whose values only the back-end may send. */
+struct reserved_key {
+    const char *name;                      /* in lower case */
+    bool (*is_ordinary)(wkim_slice token); /* of the value's first token */
+    bool inherits; /* JavaScript finds it in a member `__proto__` too, once that is copied */
+};
 
 /* ---- characters, as the most lenient decoder sees them --------------------------------------- */
 
@@ -66,19 +74,19 @@ static int32_t content_letter(struct wk_cursor *c)
     return v;
 }
 
-/* In either case, which Go's decoder ignores. */
-static bool content_spells_type(struct wk_cursor *c)
+/* In either case, which Go's decoder ignores.  It also takes a long s for an s. */
+static bool content_may_spell(struct wk_cursor *c, const char *name)
 {
-    for (const char *wanted = "type"; *wanted; wanted++) {
+    for (const char *wanted = name; *wanted; wanted++) {
         const int32_t ch = content_letter(c);
-        if (ch != ANY && content_lower(ch) != *wanted)
+        if (ch != ANY && (ch == LONG_S ? 's' : content_lower(ch)) != *wanted)
             return false;
     }
     return true;
 }
 
-/* Whether the text begins with an object or a comment, and spells "type" after a brace. */
-static bool content_may_have_type(wkim_slice text)
+/* Whether the text begins with an object or a comment, and spells the name after a brace. */
+static bool content_may_have_key(wkim_slice text, const char *name)
 {
     struct wk_cursor c = wk_cursor(text);
     int32_t ch = content_char(&c);
@@ -96,7 +104,7 @@ static bool content_may_have_type(wkim_slice text)
         ch = content_char(&c);
     for (; ch != END; ch = content_char(&c)) {
         struct wk_cursor rest = c;
-        if (content_spells_type(&rest))
+        if (content_may_spell(&rest, name))
             return true;
     }
     return false;
@@ -140,11 +148,11 @@ static bool content_is_ordinary_type(wkim_slice token)
     return content_is_ordinary_number(value);
 }
 
-static bool content_is_type_key(wkim_slice token)
+static bool content_is_key(wkim_slice token, const char *name)
 {
     struct wk_cursor c = wk_cursor(content_unquoted(token));
 
-    return content_spells_type(&c) && content_char(&c) == END;
+    return content_may_spell(&c, name) && content_char(&c) == END;
 }
 
 static bool content_is_in_word(uint8_t c)
@@ -174,11 +182,11 @@ static bool content_may_follow(uint8_t last, uint8_t next)
     return next == ':' ? last == '"' : next == ',' || next == '}' || next == ']';
 }
 
-/* Whether the text is one plain JSON object, all of whose keys `type` have an ordinary value. */
-static bool content_is_plainly_ordinary(wkim_slice text)
+/* Whether the text is one plain JSON object, in which the key has only ordinary values. */
+static bool content_is_plainly_ordinary(wkim_slice text, const struct reserved_key *key)
 {
     wkim_slice last = wk_slice(NULL, 0);
-    bool type_follows = false;
+    bool value_follows = false;
     size_t depth = 0;
 
     for (size_t i = 0, n; i < text.n; i += n) {
@@ -190,9 +198,11 @@ static bool content_is_plainly_ordinary(wkim_slice text)
         const wkim_slice token = wk_slice(text.p + i, n);
         if (!last.p ? c != '{' : !depth || !content_may_follow(last.p[0], c))
             return false;
-        if (type_follows && !content_is_ordinary_type(token))
+        if (value_follows && !key->is_ordinary(token))
             return false;
-        type_follows = c == ':' && depth == 1 && content_is_type_key(last);
+        value_follows = c == ':' && depth == 1 &&
+                        (content_is_key(last, key->name) ||
+                         (key->inherits && content_is_key(last, "__proto__")));
         depth += c == '{' || c == '[';
         depth -= c == '}' || c == ']';
         last = token;
@@ -200,7 +210,7 @@ static bool content_is_plainly_ordinary(wkim_slice text)
     return last.p && !depth && wk_slice_is_utf8(text);
 }
 
-bool wk_content_may_be_system(wkim_slice payload)
+static bool content_may_use(wkim_slice payload, const struct reserved_key *key)
 {
     const wkim_slice mark = WK_LIT("\xef\xbb\xbf");
     wkim_slice text = payload;
@@ -209,7 +219,26 @@ bool wk_content_may_be_system(wkim_slice payload)
         text = wk_slice(text.p + mark.n, text.n - mark.n);
     while (text.n && !text.p[text.n - 1]) /* the terminator of a C string */
         text.n--;
-    return !content_is_plainly_ordinary(text) && content_may_have_type(text);
+    return !content_is_plainly_ordinary(text, key) && content_may_have_key(text, key->name);
+}
+
+bool wk_content_may_be_system(wkim_slice payload)
+{
+    static const struct reserved_key type = { "type", content_is_ordinary_type, false };
+
+    return content_may_use(payload, &type);
+}
+
+static bool content_is_null(wkim_slice token)
+{
+    return wk_slice_eq(token, WK_LIT("null"));
+}
+
+bool wk_content_may_have_buttons(wkim_slice payload)
+{
+    static const struct reserved_key buttons = { "buttons", content_is_null, true };
+
+    return content_may_use(payload, &buttons);
 }
 
 /* ---- typing ---------------------------------------------------------------------------------- */

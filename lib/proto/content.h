@@ -7,6 +7,8 @@
 /* False only if no SDK can read the payload as a command or a notice.  Takes linear time, and
  * allocates nothing. */
 bool wk_content_may_be_system(wkim_slice payload);
+/* The same for the key `buttons`, which makes the payload a card. */
+bool wk_content_may_have_buttons(wkim_slice payload);
 /* Whether the payload is the command `typing`, and names no other sender or channel than those of
  * r.  r->channel_id is the sender's name for the channel. */
 bool wk_content_is_typing(const struct wk_record *r);

@@ -16,46 +16,47 @@ from wkproto import TOPIC
 #   -  The rule cannot meet it.                  t  It is refused as too_large.
 #                                                s  It is refused as snapshot_required.
 TABLE = """
-                none uban mum  ban  gone hush deny out  list block known mute role type cmd  max  hook rate slow copy size
-send     direct .    x    x    -    -    x    -    -    -    x     x     -    -    x    x    x    x    x    -    -    .
-send     group  .    x    x    x    x    x    x    x    x    .     .     x    x    x    x    x    x    x    -    .    .
-send     room   .    x    x    x    x    x    x    x    x    .     .     x    x    x    x    x    x    x    x    x    x
-reply    direct .    x    x    -    -    x    -    -    -    x     x     -    -    x    x    x    x    x    -    -    .
-reply    group  .    x    x    x    x    x    x    x    x    .     .     x    x    x    x    x    x    x    -    .    .
-reply    room   .    x    x    x    x    x    x    x    x    .     .     x    x    x    x    x    x    x    x    x    x
-batch    direct .    x    x    -    -    x    -    -    -    x     x     -    -    x    x    x    x    x    -    -    .
-typing   direct .    x    x    -    -    x    -    -    -    x     x     -    -    x    -    -    .    x    -    -    -
-typing   group  .    x    x    x    x    x    x    x    x    .     .     x    x    x    -    -    .    x    -    -    -
-typing   room   d    x    x    x    x    x    x    x    x    d     d     x    x    x    -    -    d    x    d    d    -
-edit     direct .    x    x    -    -    x    -    -    -    x     x     -    -    x    x    x    x    x    -    -    .
-edit     group  .    x    x    x    x    x    x    x    x    .     .     x    x    x    x    x    x    x    -    .    .
-edit     room   .    x    x    x    x    x    x    x    x    .     .     x    x    x    x    x    x    x    x    x    x
-delta    direct .    x    x    -    -    x    -    -    -    x     x     -    -    x    -    t    s    x    -    -    .
-delta    group  .    x    x    x    x    x    x    x    x    .     .     x    x    x    -    t    s    x    -    .    .
-delta    room   .    x    x    x    x    x    x    x    x    .     .     x    x    x    -    t    s    x    x    x    t
-snapshot direct .    x    x    -    -    x    -    -    -    x     x     -    -    x    -    t    x    x    -    -    .
-snapshot group  .    x    x    x    x    x    x    x    x    .     .     x    x    x    -    t    x    x    -    .    .
-snapshot room   .    x    x    x    x    x    x    x    x    .     .     x    x    x    -    t    x    x    x    x    t
-ending   direct .    x    x    -    -    x    -    -    -    x     x     -    -    x    -    t    x    x    -    -    .
-ending   group  .    x    x    x    x    x    x    x    x    .     .     x    x    x    -    t    x    x    -    .    .
-ending   room   .    x    x    x    x    x    x    x    x    .     .     x    x    x    -    t    x    x    x    x    t
-like     direct .    x    x    -    -    x    -    -    -    x     x     -    -    x    -    -    x    x    -    -    -
-like     group  .    x    x    x    x    x    x    x    x    .     .     x    x    x    -    -    x    x    -    .    -
-like     room   .    x    x    x    x    x    x    x    x    .     .     x    x    x    -    -    x    x    .    .    -
-words    direct .    x    x    -    -    x    -    -    -    x     x     -    -    x    -    -    x    x    -    -    -
-words    group  .    x    x    x    x    x    x    x    x    .     .     x    x    x    -    -    x    x    -    .    -
-words    room   .    x    x    x    x    x    x    x    x    .     .     x    x    x    -    -    x    x    x    x    -
-pin      direct .    x    x    -    -    x    -    -    -    x     x     -    -    x    -    -    .    .    -    -    -
-pin      group  .    x    x    x    x    x    x    x    x    .     .     x    .    x    -    -    .    .    -    .    -
-pin      room   .    x    x    x    x    x    x    x    x    .     .     x    .    x    -    -    .    .    .    .    -
-name     direct .    f    f    -    -    .    -    -    -    .     .     -    -    .    -    -    x    x    -    -    -
-name     group  .    f    f    x    x    f    x    x    f    .     .     f    .    x    -    -    x    x    -    .    -
-name     room   .    f    f    x    x    f    x    x    f    .     .     f    .    x    -    -    x    x    .    .    -
-notice   group  .    f    f    x    x    f    x    x    f    .     .     f    .    x    -    -    x    x    -    .    -
-notice   room   .    f    f    x    x    f    x    x    f    .     .     f    .    x    -    -    x    x    .    .    -
-founding group  .    f    f    -    -    -    -    -    -    -     -     -    -    f    -    -    x    x    -    -    -
-inviting group  .    f    f    f    x    .    x    x    .    .     .     f    .    .    -    -    .    .    -    -    -
-joining  group  .    f    f    x    x    .    x    .    .    .     .     .    .    f    -    -    .    .    -    -    -
+                none uban mum  ban  gone hush deny out  list block known mute role type cmd  max  hook rate slow copy size card given
+approach direct .    x    x    -    -    x    -    -    -    x     x     -    -    x    x    x    x    x    -    -    .    x    x
+send     direct .    x    x    -    -    x    -    -    -    x     x     -    -    x    x    x    x    x    -    -    .    x    .
+send     group  .    x    x    x    x    x    x    x    x    .     .     x    x    x    x    x    x    x    -    .    .    x    .
+send     room   .    x    x    x    x    x    x    x    x    .     .     x    x    x    x    x    x    x    x    x    x    x    .
+reply    direct .    x    x    -    -    x    -    -    -    x     x     -    -    x    x    x    x    x    -    -    .    x    .
+reply    group  .    x    x    x    x    x    x    x    x    .     .     x    x    x    x    x    x    x    -    .    .    x    .
+reply    room   .    x    x    x    x    x    x    x    x    .     .     x    x    x    x    x    x    x    x    x    x    x    .
+batch    direct .    x    x    -    -    x    -    -    -    x     x     -    -    x    x    x    x    x    -    -    .    x    .
+typing   direct .    x    x    -    -    x    -    -    -    x     x     -    -    x    -    -    .    x    -    -    -    -    .
+typing   group  .    x    x    x    x    x    x    x    x    .     .     x    x    x    -    -    .    x    -    -    -    -    .
+typing   room   d    x    x    x    x    x    x    x    x    d     d     x    x    x    -    -    d    x    d    d    -    -    .
+edit     direct .    x    x    -    -    x    -    -    -    x     x     -    -    x    x    x    x    x    -    -    .    x    .
+edit     group  .    x    x    x    x    x    x    x    x    .     .     x    x    x    x    x    x    x    -    .    .    x    .
+edit     room   .    x    x    x    x    x    x    x    x    .     .     x    x    x    x    x    x    x    x    x    x    x    .
+delta    direct .    x    x    -    -    x    -    -    -    x     x     -    -    x    -    t    s    x    -    -    .    -    .
+delta    group  .    x    x    x    x    x    x    x    x    .     .     x    x    x    -    t    s    x    -    .    .    -    .
+delta    room   .    x    x    x    x    x    x    x    x    .     .     x    x    x    -    t    s    x    x    x    t    -    .
+snapshot direct .    x    x    -    -    x    -    -    -    x     x     -    -    x    -    t    x    x    -    -    .    -    .
+snapshot group  .    x    x    x    x    x    x    x    x    .     .     x    x    x    -    t    x    x    -    .    .    -    .
+snapshot room   .    x    x    x    x    x    x    x    x    .     .     x    x    x    -    t    x    x    x    x    t    -    .
+ending   direct .    x    x    -    -    x    -    -    -    x     x     -    -    x    -    t    x    x    -    -    .    -    .
+ending   group  .    x    x    x    x    x    x    x    x    .     .     x    x    x    -    t    x    x    -    .    .    -    .
+ending   room   .    x    x    x    x    x    x    x    x    .     .     x    x    x    -    t    x    x    x    x    t    -    .
+like     direct .    x    x    -    -    x    -    -    -    x     x     -    -    x    -    -    x    x    -    -    -    -    .
+like     group  .    x    x    x    x    x    x    x    x    .     .     x    x    x    -    -    x    x    -    .    -    -    .
+like     room   .    x    x    x    x    x    x    x    x    .     .     x    x    x    -    -    x    x    .    .    -    -    .
+words    direct .    x    x    -    -    x    -    -    -    x     x     -    -    x    -    -    x    x    -    -    -    -    .
+words    group  .    x    x    x    x    x    x    x    x    .     .     x    x    x    -    -    x    x    -    .    -    -    .
+words    room   .    x    x    x    x    x    x    x    x    .     .     x    x    x    -    -    x    x    x    x    -    -    .
+pin      direct .    x    x    -    -    x    -    -    -    x     x     -    -    x    -    -    .    .    -    -    -    -    .
+pin      group  .    x    x    x    x    x    x    x    x    .     .     x    .    x    -    -    .    .    -    .    -    -    .
+pin      room   .    x    x    x    x    x    x    x    x    .     .     x    .    x    -    -    .    .    .    .    -    -    .
+name     direct .    f    f    -    -    .    -    -    -    .     .     -    -    .    -    -    x    x    -    -    -    -    .
+name     group  .    f    f    x    x    f    x    x    f    .     .     f    .    x    -    -    x    x    -    .    -    -    .
+name     room   .    f    f    x    x    f    x    x    f    .     .     f    .    x    -    -    x    x    .    .    -    -    .
+notice   group  .    f    f    x    x    f    x    x    f    .     .     f    .    x    -    -    x    x    -    .    -    -    .
+notice   room   .    f    f    x    x    f    x    x    f    .     .     f    .    x    -    -    x    x    .    .    -    -    .
+founding group  .    f    f    -    -    -    -    -    -    -     -     -    -    f    -    -    x    x    -    -    -    -    f
+inviting group  .    f    f    f    x    .    x    x    .    .     .     f    .    .    -    -    .    .    -    -    -    -    f
+joining  group  .    f    f    x    x    .    x    .    .    .     .     .    .    f    -    -    .    .    -    -    -    -    f
 """
 KINDS = {"direct": 1, "group": 2, "room": 9}
 PUBLISHED, DROPPED = "published", "dropped"
@@ -79,7 +80,7 @@ class Rule:
     impose: Callable[[Any], Any] = lambda scene: None
     options: dict[str, Any] = field(default_factory=dict)   # of the server
     padding: int = 0                        # bytes that are added to the text
-    content_type: int = 1
+    content: dict[str, Any] = field(default_factory=dict)   # members that are set in the payload
     repeats: bool = False                   # it is a rate, which only several attempts exceed
     entries: dict[str, Any] = field(default_factory=dict)   # the answer of an entry that refuses the user as a whole
 
@@ -119,13 +120,16 @@ RULES = {
     "mute": Rule("MUTED", 25, impose=lambda s: s.call("/group/member", **s.channel, member=s.user, mute_until=-1)),
     "role": Rule("ROLE", 25, impose=lambda s: s.call("/group/settings", **s.channel, who_sends="admins")),
     "type": Rule("CHANNEL_TYPE", 23, options={"clients": {"channelTypes": [3]}}),
-    "cmd": Rule("CLIENT_CONTENT", 11, "content_not_allowed", content_type=1001),
+    "cmd": Rule("CLIENT_CONTENT", 11, "content_not_allowed", content={"type": 1001}),
+    "card": Rule("CLIENT_BUTTONS", 11, "content_not_allowed", content={"buttons": [{"label": "Pay", "action": "pay"}]}),
     "max": Rule("PAYLOAD_LONG", 11, "content_not_allowed", options={"limits": {"maxPayload": 2048}}, padding=2048),
     "hook": Rule("WEBHOOK", 11, "moderation_refused", options={"webhook": {"before_send": {"enabled": True, "timeout": "60s"}}}),
     "rate": Rule("USER_SEND_RATE", 22, "budget_exceeded", options={"limits": {"sendPerSecondPerUser": 1}}, repeats=True),
     "slow": Rule("SLOW_MODE", 22, "budget_exceeded", impose=use_up_turn),
     "copy": Rule("LIVE_COPIES", 22, "budget_exceeded", options={"limits": {"roomCopiesPerSecond": 1}}, repeats=True),
     "size": Rule("ROOM_LONG", 11, "content_not_allowed", padding=32768),
+    # The ways of a scene share a chat, in which the back-end has sent the messages that they add to.  Approach has its own.
+    "given": Rule("NOT_BEGUN", 13, options={"clients": {"startChats": False}}),
 }
 
 # The other rows of refusal.def, by the reason why they have no column.
@@ -177,7 +181,7 @@ class Way:
         return ""
 
     def payload(self, text: str) -> str:
-        return json.dumps({"type": self.s.rule.content_type, "content": text})
+        return json.dumps({"type": 1, "content": text, **self.s.rule.content})
 
     def request(self, text: str) -> dict[str, Any]:
         raise NotImplementedError
@@ -204,6 +208,12 @@ class Send(Way):
     def library(self, node: Any, text: str) -> None:
         node.send(payload=self.payload(text).encode(), **self.s.channel, from_uid=self.s.user, flags=self.flags,
                   client_msg_no=self.number(text), topic=self.topic, enforce=True)
+
+
+class Approach(Send):
+    """The first message to a stranger.  STRANGERS below has all other ways towards one."""
+
+    alone = True
 
 
 class Reply(Send):
@@ -395,8 +405,8 @@ class Joining(Way):
         node.groups.join(self.s.channel["channel_id"], self.code, login_uid=self.s.user)
 
 
-WAYS = {way.__name__.lower(): way for way in (Send, Reply, Batch, Typing, Edit, Delta, Snapshot, Ending, Like, Words, Name, Notice,
-                                              Founding, Pin, Inviting, Joining)}
+WAYS = {way.__name__.lower(): way for way in (Approach, Send, Reply, Batch, Typing, Edit, Delta, Snapshot, Ending, Like, Words, Name,
+                                              Notice, Founding, Pin, Inviting, Joining)}
 
 # The other routes that take a body, by the reason why they have no row.  A final * stands for any ending.
 NO_ROW = {
@@ -423,3 +433,24 @@ NO_ROW = {
         "/cluster/* /conn/* /tag/* /manager/* /plugin*",
     "it is the entry `library`": "/rpc/v1/:function",
 }
+
+
+# ---- strangers ----
+
+# With clients.startChats off, no packet and no route of the client API reaches a stranger or shows their name.  Each is
+# tried on these channels, whose {} is the stranger's uid, on a group of each of the two, and on an open room.
+STRANGERS = [("{}", kind) for kind in (*range(1, 13), 200)] + [("{}|shop", 3), ("{}@user", 1), ("{}@user", 11), ("{}____cmd", 1)]
+# What a route needs beside the body of towards().
+OWN_FIELDS = {"/message/event": {"message_id": 0, "payload": {"kind": "text", "delta": "hello"}},
+              "/message/syncack": {"last_message_seq": 1}, "/group/settings": {"who_adds": "all"},
+              "/push/register": {"device_id": "d", "provider": "fcm", "token": "t"}, "/push/unregister": {"device_id": "d"}}
+
+
+def towards(stranger: str, message_id: int, code: str) -> dict[str, Any]:
+    """A body for any route, which names the stranger wherever a uid can stand.  It lacks only the channel."""
+    payload = b64(json.dumps({"type": 1, "content": "hello", "mention": {"uids": [stranger], "all": 1}, "visibles": [stranger]}))
+    return {"uids": [stranger], "member": stranger, "include_profiles": True, "payload": payload,
+            "message_id": str(message_id), "message_ids": [message_id], "message_seq": 1, "through_seq": 1, "unread": 1, "msg_count": 5,
+            "expected_version": "0", "expected_content_epoch": "0", "request_id": "r", "emoji": "x", "on": True, "pinned": True,
+            "client_msg_no": "own", "event_id": "e", "event_type": "stream.delta", "ban": True, "mute_until": 0, "code": code,
+            "size": 5, "content_type": "text/plain", "name": "Hello", "limit": 20, "reason": "spam"}

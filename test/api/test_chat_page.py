@@ -85,7 +85,7 @@ class ChatPage(srv.Running, unittest.TestCase):
         self.assertTrue(policy.endswith(f"; frame-ancestors 'self' {APP} capacitor://localhost file:"), policy)
         self.assertEqual([self.get(name)[0] for name in ("frame.htm%6c", "frame.html/", "./frame.html")], [404] * 3)
         config = json.loads(self.get("config.js")[2].removeprefix(b"export default ").rstrip(b";\n"))
-        self.assertEqual((config["origins"], config["self_service"]), (origins, 1))
+        self.assertEqual((config["origins"], config["self_service"], config["start_chats"]), (origins, 1, 1))
 
     def test_the_frame_has_an_embedder_policy_on_request(self) -> None:
         self.start(page=True)

@@ -23,7 +23,8 @@ class Table(srv.Running, unittest.TestCase):
 
     def test_a_node_from_init(self):
         self.assertEqual(rules.from_init()["clients"], {**CLOSED, "channelTypes": [1, 2, 9], "newChatsPerHour": 30, "groupAddsPerHour": 400,
-                                                        "emptyChatsPerHour": 100, "reportsPerHour": 60, "adminsModerate": True})
+                                                        "emptyChatsPerHour": 100, "reportsPerHour": 60, "adminsModerate": True,
+                                                        "startChats": True})
         rules.check_table(self, {})
 
     def test_lists_and_blocks_hold_for_every_type_that_is_named(self):
@@ -54,6 +55,14 @@ class Rules(EnforcedSends, srv.Running, unittest.TestCase):
         self.assert_unrestricted(client)
         srv.eventually(lambda: self.assertRegex(
             self.server.tail(1000), "unprotected.* set: clients.channelTypes clients.systemContent=false files.bytesPerDay\""))
+
+    def test_no_setting_lets_a_client_send_a_card(self):
+        self.start(clients={"channelTypes": [], "systemContent": True})
+        ok(self.server, "/user/systemuids_add", uids=["robot"])
+        ben, card = self.login("ben"), '{"type":1,"content":"Pay","buttons":[{"label":"Pay","action":"pay"}]}'
+        self.assertEqual([self.say(self.login(uid), ("ben", 1), card) for uid in ("eve", "robot")], [11, SENT])
+        ok(self.server, "/message/send", from_uid="eve", channel_id="ben", channel_type=1, payload=b64(card))
+        self.assertEqual([ben.wait("RECV")["fromUid"] for _ in "12"], ["robot", "eve"])
 
     def test_back_ends_and_system_accounts_are_exempt(self):
         self.start(clients=CLOSED)

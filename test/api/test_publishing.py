@@ -21,10 +21,11 @@ from typing import Any
 import client_api
 import server as srv
 import wkproto
+from access import data_source
 from client_api import Caller
-from publishing import CODES, DROPPED, KINDS, NO_COLUMN, NO_ROW, PUBLISHED, RULES, WAYS, Rule, Way, cells
+from publishing import CODES, DROPPED, KINDS, NO_COLUMN, NO_ROW, OWN_FIELDS, PUBLISHED, RULES, STRANGERS, WAYS, Rule, Way, cells, towards
 from receiver import Endpoint
-from updates import b64, edit
+from updates import b64, edit, enable_hints
 
 OPTIONS = {"clientApi": {"selfService": True}, "search": {"on": False}, "storage": {"sync": False}}
 CAUSES = {name: "".join(re.findall(r'"([^"]*)"', text)) for name, text in
@@ -246,6 +247,164 @@ class Table(Servers):
         for options in {json.dumps(rule.options): rule.options for rule in RULES.values()}.values():
             with self.subTest(options=options):
                 self.check(options)
+
+
+class Strangers(Servers):
+    """clients.startChats"""
+
+    NAME = "Sam Secret"
+    LAST = ("/message/revoke", "/user/block", "/conversations/delete", "/group/leave", "/group/disband")   # they end other ways
+
+    def open(self, options: dict[str, Any]) -> None:
+        self.start(srv.merged({"clients": {"startChats": False}}, options))
+        self.user = Caller(self.server, "user")
+
+    def call(self, path: str, **body: Any) -> Any:
+        status, answer = self.server.post(path, body)
+        self.assertEqual(status, 200, (path, answer))
+        return answer
+
+    def connect(self, caller: Caller) -> Any:
+        client = wkproto.login(self.server.tcp, caller.uid, flag=1, token=caller.token)
+        self.addCleanup(client.close)
+        enable_hints(client)
+        return client
+
+    def write(self, sender: str, channel_id: str, kind: int, **more: Any) -> int:
+        """As the back-end."""
+        return int(self.call("/message/send", from_uid=sender, channel_id=channel_id, channel_type=kind, payload=b64("{}"), wait=1,
+                             **more)["data"]["message_id"])
+
+    def name(self, *uids: str) -> None:
+        for uid in uids:
+            self.call("/profile/set", uid=uid, name=uid.title())
+
+    def named(self, uids: list[str], **more: Any) -> list[str]:
+        """Those of them whose names the user gets."""
+        return [row["uid"] for row in self.user.ok("/profiles", uids=uids, **more)["users"] if row["name"]]
+
+    def try_packets(self, channels: list[tuple[str, int]], payload: bytes) -> None:
+        client = self.connect(self.user)
+        rpc = wkproto.JsonClient(self.server.tcp, "user", token=self.user.token, deviceFlag=1)
+        self.addCleanup(rpc.close)
+        for channel_id, kind in channels:
+            for flags in wkproto.RED_DOT, wkproto.NO_PERSIST, wkproto.SYNC_ONCE:
+                self.assertTrue(client.say(channel_id, kind, payload, flags=flags))
+            self.assertTrue(client.say(channel_id, kind, '{"type":99,"cmd":"typing"}', flags=wkproto.NO_PERSIST))
+            self.assertTrue(rpc.call("send", channelId=channel_id, channelType=kind, payload=base64.b64encode(payload).decode()))
+
+    def try_routes(self, channels: list[tuple[str, int]], body: dict[str, Any]) -> list[str]:
+        """Returns the routes that have shown the stranger's name, or that they are online."""
+        shown, understood = [], set()
+        routes = [("POST", "/message/send"), ("POST", "/message/sendbatch"), *client_api.ROUTES]
+        routes += [route for route in routes if route[1].startswith("/conversation/")]    # after the rows that others make
+        for (method, path), (channel_id, kind) in itertools.product(sorted(routes, key=lambda route: route[1] in self.LAST), channels):
+            channel = {"channel_id": channel_id, "channel_type": kind}
+            request = {**body, **channel, "channels": [channel], **OWN_FIELDS.get(path, {})}
+            answers = [self.user.call(path, {**channel, "include_profiles": "true"} if method == "GET" else request, method)[1]]
+            if method == "POST" and path.startswith(("/message/send", "/group/", "/profiles")):
+                for more in {}, {"subscribers": body["uids"], "channel_id": "", "header": {"sync_once": 1}}:
+                    answers.append(self.server.post(path, {**request, "login_uid": "user", "from_uid": "user", **more})[1])
+            if any(not isinstance(answer, dict) or answer.get("status") != 400 for answer in answers):
+                understood.add(path)
+            if self.NAME in str(answers) or "'uid': 'sam', 'online': True" in str(answers):
+                shown.append(path)
+        self.assertEqual({path for _, path in routes} - understood, set(), "see OWN_FIELDS in publishing.py")
+        return sorted(set(shown))
+
+    def approach(self, options: dict[str, Any]) -> tuple[list[str], list[Any]]:
+        """Tries everything.  Returns the routes that have shown the stranger, and what has reached them."""
+        self.open(options)
+        sam = Caller(self.server, "sam")
+        self.call("/profile/set", uid="sam", name=self.NAME)
+        self.call("/channel", channel_id="own", channel_type=2, subscribers=["user"])
+        self.call("/group/member", channel_id="own", member="user", role="owner")
+        self.call("/channel", channel_id="sams", channel_type=2, subscribers=["sam"])
+        self.call("/group/member", channel_id="sams", member="sam", role="owner")
+        self.call("/profile/set", channel_id="sams", name=self.NAME)
+        self.call("/channel", channel_id="show", channel_type=9, open=1)
+        body = towards("sam", self.write("user", "own", 2, client_msg_no="own", is_stream=1), self.call("/group/invite", channel_id="sams")["code"])
+        channels = [(form.format("sam"), kind) for form, kind in STRANGERS] + [("own", 2), ("sams", 2), ("show", 9)]
+        client = self.connect(sam)
+        self.try_packets(channels, base64.b64decode(body["payload"]))
+        shown = self.try_routes(channels, body)
+        self.write("marker", "sam", 1)
+        self.assertTrue(client.wait("RECV", fromUid="marker") and client.ping())
+        rows = [row for row in sam.ok("/conversation/list")["conversations"] if row["channel_id"] not in ("marker", "sams")]
+        frames = [frame for frame in client.kept if "marker" not in readable(frame)]
+        commands = sam.ok("/message/sync")
+        self.server.stop()
+        return shown, frames + rows + commands
+
+    def test_nothing_reaches_a_stranger_or_their_name(self) -> None:
+        for clients in {"channelTypes": list(range(1, 13))}, {"channelTypes": [], "systemContent": True}:
+            with self.subTest(clients=clients):
+                self.assertEqual(self.approach({"clients": clients}), ([], []))
+
+    def test_the_same_attempts_succeed_by_default(self) -> None:
+        shown, reached = self.approach({"clients": {"startChats": True}})
+        self.assertLessEqual({"/profiles", "/conversation/list", "/group/preview"}, set(shown))
+        self.assertIn("hello", readable(reached))
+
+    def test_a_chat_that_names_its_users_needs_the_back_end_first(self) -> None:
+        self.open({"clients": {"channelTypes": [1, 2, 3, 10, 11]}})
+        client = self.connect(self.user)
+        self.call("/user/systemuids_add", uids=["robot"])
+        robot = self.connect(Caller(self.server, "robot"))
+        beginnings: dict[tuple[str, int], Any] = {
+            ("ann", 1): lambda: self.write("ann", "user", 1),
+            ("bob", 1): lambda: self.write("user", "bob", 1),
+            ("robot", 1): lambda: robot.say("user", 1, "hello"),
+            ("user|shop", 3): lambda: self.call("/channel", channel_id="user|shop", channel_type=3),
+            ("user", 10): lambda: self.call("/channel/subscriber_add", channel_id="user", channel_type=10, subscribers=["ann"]),
+            ("bot", 11): lambda: self.write("user", "bot", 11)}
+        for channel, begin in beginnings.items():
+            self.assertEqual(client.say(*channel, "first")["reasonCode"], 13, channel)
+            begin()
+            self.assertEqual(client.say(*channel, "second")["reasonCode"], 1, channel)
+        self.call("/group/create", login_uid="robot", uids=["user"])
+
+    def test_the_next_holder_of_an_erased_uid_is_a_stranger(self) -> None:
+        self.open({})
+        self.write("ann", "user", 1)
+        self.assertEqual(self.server.call("POST", "/manager/v1/user/erase", {"uid": "ann"}, port="manager")[0], 202)
+        client = self.connect(self.user)
+        srv.wait_for(lambda: self.server.call("GET", "/manager/v1/user/erase?uid=ann", port="manager")[1]["state"] == "done")
+        self.name("ann")
+        self.assertEqual((client.say("ann", 1, "hello")["reasonCode"], self.named(["ann"])), (13, []))
+        self.write("ann", "user", 1)
+        self.assertEqual((client.say("ann", 1, "hello")["reasonCode"], self.named(["ann"])), (1, ["ann"]))
+
+    def test_users_see_the_people_in_their_chats(self) -> None:
+        self.open({})
+        people = ["user", "peer", "member", "writer", "speaker", "listener", "viewer", "stranger"]
+        self.name(*people)
+        self.write("user", "peer", 1)
+        self.call("/channel", channel_id="order", channel_type=2, subscribers=["user", "member"])
+        self.write("writer", "order", 2)
+        self.call("/channel", channel_id="news", channel_type=6, subscribers=["user", "listener"])
+        room = {"channel_id": "show", "channel_type": 9}
+        self.call("/channel", **room, open=1, subscribers=["viewer"])
+        self.write("speaker", "show", 9)
+        srv.eventually(lambda: self.assertEqual(self.named(people), people[:4]))
+        self.assertEqual(self.named(people, channels=[room]), people[:5])
+        self.assertEqual([row["name"] for row in self.call("/profiles", uids=people)["users"]], [uid.title() for uid in people])
+        rows = {row["channel_id"]: row for row in self.user.ok("/conversation/list", include_profiles=True)["conversations"]}
+        self.assertEqual((rows["peer"]["profile"]["name"], rows["order"]["sender_profile"]["name"]), ("Peer", "Writer"))
+        message_id = str(self.write("member", "order", 2))
+        self.user.ok("/message/report", channel_id="order", channel_type=2, message_id=message_id)
+        self.user.ok("/user/block", uids=["member", "stranger"])
+        self.call("/channel/subscriber_remove", channel_id="order", channel_type=2, subscribers=["user"])
+        self.assertEqual(self.named(people, channels=[{"channel_id": "order", "channel_type": 2}]), people[:2])
+
+    def test_users_see_the_members_that_a_data_source_names(self) -> None:
+        source, lists = data_source(self)
+        lists.update({("getSubscribers", "order"): ["user", "member"], ("getSubscribers", "other"): ["stranger"]})
+        self.open({"datasource": source})
+        self.name("member", "stranger")
+        for group in "order", "other":
+            self.write("shop", group, 2)
+        srv.eventually(lambda: self.assertEqual(self.named(["member", "stranger"]), ["member"]))
 
 
 class Rooms(Servers):

@@ -180,9 +180,11 @@ export class Profiles {
     const isPerson = (channel: wk.Channel): boolean => channel.channelType === this.context.sdk.ChannelTypePerson;
     const askedAt = Date.now();
     const channels = entries.map(({ channel }) => channel).filter(({ channelID }) => channelID);
+    const uids = channels.filter(isPerson).map(({ channelID }) => channelID);
+    // A server may show only the people in the user's chats, and it cannot know which rooms are among those.
+    const rooms = uids.length ? [...this.context.joinedRooms].map((id) => ({ channel_id: id, channel_type: LIVE })) : [];
     const answer = await this.ask<{ users: (ProfileRow & { uid: string })[]; channels: (ProfileRow & ChannelFields)[] }>(
-      '/profiles', { uids: channels.filter(isPerson).map(({ channelID }) => channelID),
-        channels: channels.filter((channel) => !isPerson(channel)).map(channelFields) });
+      '/profiles', { uids, channels: [...channels.filter((channel) => !isPerson(channel)).map(channelFields), ...rooms].slice(0, 200) });
     return entries.map((entry) => {
       const { channelID: id, channelType: type } = entry.channel;
       const row = isPerson(entry.channel) ? answer?.users?.find(({ uid }) => uid === id)

@@ -6,6 +6,7 @@
 #include "base/slice.h"
 #include "http/answer.h"
 #include "http/api/profile.h"
+#include "node/people.h"
 
 enum { PER_ITEM = 2, ITEMS_PER_CALL = WKIM_PROFILES_MAX / PER_ITEM };
 
@@ -118,6 +119,11 @@ static void extras_free_state(void *state)
 
     wkim_reply_free(x->page);
     wk_jsonbuf_fini(&x->text);
+}
+
+wkim_slice wk_conv_list_reader(struct wk_req *r, wkim_slice uid, const json_t *enforce)
+{
+    return wk_people_hide_strangers(wk_req_node(r)) && !json_is_false(enforce) ? uid : WK_LIT("");
 }
 
 bool wk_conv_extras_begin(struct wk_req *r, const struct wk_conv_profiles *how)

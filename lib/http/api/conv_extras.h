@@ -11,6 +11,9 @@ struct wk_conv_profiles {
     bool optional;     /* they are left out if they cannot be read now */
     wkim_slice reader; /* not empty: the page may name channels that this user may not read */
 };
+/* The reader for a user's own list.  It needs one only if users must not see every name, because
+ * they can put a chat with anybody into that list. */
+wkim_slice wk_conv_list_reader(struct wk_req *r, wkim_slice uid, const json_t *enforce);
 
 /* False: the request is answered. */
 bool wk_conv_extras_begin(struct wk_req *r, const struct wk_conv_profiles *how);

@@ -159,7 +159,9 @@ static void conv_on_list(struct wk_http_call *c, const wkim_reply *reply)
 static bool conv_ready(struct wk_req *r, const struct list_body *b)
 {
     const struct wk_conv_profiles profiles = { .wanted = json_is_true(b->include_profiles),
-                                               .optional = true };
+                                               .optional = true,
+                                               .reader =
+                                                   wk_conv_list_reader(r, b->uid, b->enforce) };
 
     return wk_conv_extras_begin(r, &profiles);
 }

@@ -223,7 +223,8 @@ void wk_api_conversation_sync(struct wk_req *r)
             b.page_size > 0 ? conversation_clamp(b.page_size, PAGE_SIZE_MAX) : PAGE_SIZE_DEFAULT
     };
     const struct wk_conv_profiles profiles = { .wanted = json_is_true(b.include_profiles),
-                                               .optional = how.partial };
+                                               .optional = how.partial,
+                                               .reader = wk_conv_list_reader(r, b.uid, b.enforce) };
 
     if (!wk_conv_extras_begin(r, &profiles))
         return;

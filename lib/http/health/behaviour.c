@@ -60,6 +60,34 @@ static size_t behaviour_usual(const json_t *answers)
     return usual;
 }
 
+static bool behaviour_confines(const json_t *answers, size_t i)
+{
+    return json_is_false(json_object_get(behaviour_of(answers, i), "start_chats"));
+}
+
+/* One node that lets users start chats undoes the rule, however many others have it. */
+static void behaviour_check_start_chats(const json_t *answers, json_t *list)
+{
+    long long strict_id = 0;
+
+    for (size_t i = 0; !strict_id && i < json_array_size(answers); i++) {
+        if (behaviour_confines(answers, i))
+            strict_id = wk_doc_int(json_array_get(answers, i), "node_id");
+    }
+    for (size_t i = 0; strict_id && i < json_array_size(answers); i++) {
+        const long long id = wk_doc_int(json_array_get(answers, i), "node_id");
+        const json_t *own = behaviour_of(answers, i);
+
+        if (own && !behaviour_confines(answers, i))
+            wk_problem_add(list, WK_PROBLEM_BEHAVIOUR_DIFFERS, id, strict_id,
+                           "clients.startChats is false on node %lld, but users can reach "
+                           "strangers through node %lld, which %s",
+                           strict_id, id,
+                           json_object_get(own, "start_chats") ? "has it true"
+                                                               : "runs a release without that key");
+    }
+}
+
 void wk_check_behaviour(const json_t *answers, json_t *list)
 {
     const size_t index = behaviour_usual(answers);
@@ -89,4 +117,5 @@ void wk_check_behaviour(const json_t *answers, json_t *list)
         if (problem)
             json_object_set_new(problem, "subject", json_string(name));
     }
+    behaviour_check_start_chats(answers, list);
 }

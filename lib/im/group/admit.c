@@ -233,6 +233,9 @@ static int admit_start(struct im_slot *is, struct wk_call *c, struct im_group_ch
         admit_propose(is, c, *r, WK_LIT(""));
         return WKIM_OK;
     }
+    const bool starts_chat = adds || r->action == WKIM_GROUP_JOIN || r->action == WKIM_GROUP_INVITE;
+    if (starts_chat && im_group_is_confined(is, r->actor))
+        return IM_GROUP_STARTS_CHAT;
     int rc = im_group_open(is, &r->key, &ch);
     if (rc == WKIM_OK)
         rc = im_group_judge(is, ch, r, rules);

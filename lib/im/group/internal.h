@@ -33,6 +33,12 @@ static inline bool im_group_sets_invite(const struct im_group_change *r)
 {
     return r->action == WKIM_GROUP_INVITE || r->action == WKIM_GROUP_END_INVITE;
 }
+/* Whether clients.startChats keeps this actor from bringing people together.  @shard */
+static inline bool im_group_is_confined(struct im_slot *is, wkim_slice actor)
+{
+    return is->im->opt.clients.given_chats && actor.n &&
+           !im_is_system(is->im, wk_slot_shard(is->slot)->index, actor);
+}
 /* A leader that has not yet heard of level 6 may follow one that had. */
 static inline bool im_group_mutes_in_bucket(const struct im_channel *ch,
                                             const struct im_group_change *r,

@@ -250,5 +250,12 @@ static void read_preview(struct im_slot *is, struct wk_call *c)
 
 enum wk_call_result im_group_preview_handle(struct im_slot *is, struct wk_call *c)
 {
+    struct im_group_query r;
+
+    if (im_group_query_decode(&r, wk_blob_slice(c->in)) == WKIM_OK &&
+        im_group_is_confined(is, r.uid)) {
+        im_group_result(c, IM_GROUP_STARTS_CHAT);
+        return WK_CALL_DONE;
+    }
     return im_read_small(is, c, WK_LIT(""), read_preview, NULL);
 }

@@ -55,6 +55,10 @@ int im_check_cached(struct im_slot *is, const struct wk_channel_key *key, wkim_s
 /* Whether the row neither denies reading nor hides history.  Any thread. */
 bool im_check_row_is_neutral(const struct im *im, const struct wk_row_channel *row);
 
+/* For a chat whose id names its users: whether it has been made, or has had a message since the
+ * last erasure of one of them.  Any thread. */
+bool im_chat_has_begun(const struct wk_row_channel *row, uint64_t subscribers, uint64_t last_seq);
+
 /* The oldest message of a room that visitors may read.  On failure, *out hides them all. */
 int im_visitor_first_seq(struct im_slot *is, const struct wk_channel_key *key, uint64_t last_seq,
                          uint64_t *out);

@@ -127,6 +127,33 @@ static bool permission_needs_no_list(const struct im_actor *s)
     return type == WKIM_CHANNEL_INFO || type == WKIM_CHANNEL_CUSTOMER_SERVICE;
 }
 
+bool im_chat_has_begun(const struct wk_row_channel *row, uint64_t subscribers, uint64_t last_seq)
+{
+    const uint64_t erased_to =
+        row->hidden_to[0] > row->hidden_to[1] ? row->hidden_to[0] : row->hidden_to[1];
+
+    /* Whoever has the uid now is a stranger to the other user. */
+    if ((erased_to && last_seq <= erased_to) || (row->renewed && !row->conversations))
+        return false;
+    return row->exists || subscribers || last_seq;
+}
+
+/* clients.startChats.  Any other chat needs a list or the flag `open`, which the back-end sets. */
+static enum im_refusal permission_check_begun(const struct im_actor *s)
+{
+    const struct wk_channel_key key = { s->id->channel_type, s->id->base };
+    struct im_bounds bounds = { .last = s->ch ? s->ch->last_seq : 0 };
+
+    if (!s->is->im->opt.clients.given_chats || !permission_takes_part(s))
+        return IM_PERMITTED;
+    if (!s->ch && im_bounds_get(s->is, &key, &bounds) != WKIM_OK)
+        return IM_REFUSED_CHANNEL_UNREADABLE;
+    if (im_chat_has_begun(s->row, permission_members(s, WK_LIST_SUBSCRIBER), bounds.last))
+        return IM_PERMITTED;
+    const bool is_unknown = s->known && s->known->failed & 1u << WK_LIST_SUBSCRIBER;
+    return is_unknown ? IM_REFUSED_SOURCE_SILENT : IM_REFUSED_NOT_BEGUN;
+}
+
 static enum im_refusal permission_to_send(const struct im_actor *s)
 {
     const uint8_t type = s->id->channel_type;
@@ -138,6 +165,9 @@ static enum im_refusal permission_to_send(const struct im_actor *s)
         return IM_PERMITTED;
     if (!im_type_is_offered(s->is->im, type))
         return IM_REFUSED_CHANNEL_TYPE;
+    const enum im_refusal not_begun = permission_check_begun(s);
+    if (not_begun != IM_PERMITTED)
+        return not_begun;
     if (type == WKIM_CHANNEL_PERSON) /* the receiver's lists are checked in the receiver's slot */
         return s->row->send_ban_direct ? IM_REFUSED_CHANNEL_SEND_BAN : IM_PERMITTED;
     if (s->row->open && im_is_visitor(s->is->im, s->uid))

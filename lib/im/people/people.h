@@ -3,6 +3,8 @@
 #define WK_IM_PEOPLE_PEOPLE_H
 #include "im/internal.h"
 
+/* company.c */
+enum wk_call_result im_company_handle(struct im_slot *is, struct wk_call *c);
 /* profiles.c */
 enum wk_call_result im_profile_set_handle(struct im_slot *is, struct wk_call *c);
 int im_profile_set_apply(struct im_slot *is, struct wk_txn *txn, const struct im_command *cmd);

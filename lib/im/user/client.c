@@ -3,11 +3,6 @@
 
 #include "proto/content.h"
 
-bool im_client_is_restricted(const struct im *im)
-{
-    return im->opt.clients.listed || im->opt.clients.plain_content || im->opt.clients.self_service;
-}
-
 static bool client_mentions_too_many(wkim_slice payload)
 {
     struct wk_mentions m;
@@ -25,6 +20,8 @@ static enum im_refusal client_check(const struct im *im, const struct wk_record 
         return IM_REFUSED_CHANNEL_TYPE;
     if (im->opt.clients.self_service && client_mentions_too_many(r->payload))
         return IM_REFUSED_MENTIONS;
+    if (wk_content_may_have_buttons(r->payload))
+        return IM_REFUSED_CLIENT_BUTTONS;
     if (!im->opt.clients.plain_content)
         return IM_PERMITTED;
     const enum im_refusal why = r->flags & WKIM_FLAG_SYNC_ONCE         ? IM_REFUSED_CLIENT_COMMAND
@@ -38,7 +35,10 @@ static enum im_refusal client_check(const struct im *im, const struct wk_record 
 
 void im_client_expect(struct im *im, uint32_t shard)
 {
-    if (im_client_is_restricted(im))
+    const struct im_client_rules *rules = &im->opt.clients;
+
+    /* Without these rules, only a card needs the answer, and that can ask for it. */
+    if (rules->listed || rules->plain_content || rules->self_service)
         im_system_expect(im, shard);
 }
 
@@ -59,7 +59,7 @@ enum im_refusal im_client_may(struct im *im, uint32_t shard, const struct wk_rec
 
     if (why == IM_PERMITTED || im_is_system(im, shard, r->from_uid))
         return IM_PERMITTED;
-    im_client_expect(im, shard);
+    im_system_expect(im, shard);
     /* The first answer may name the sender.  After a failure, all count as ordinary users. */
     return sh->system_asked && !sh->system_source && !sh->system_failed_at
                ? IM_REFUSED_SOURCE_SILENT

@@ -49,6 +49,9 @@ static const struct {
                                   "this invitation needs approval: ask the group's owner" },
     [IM_GROUP_NEEDS_OWNER] = { WKIM_ECONFLICT, "owner_required",
                                "only a group with an owner can have an invitation" },
+    [IM_GROUP_STARTS_CHAT] = { WKIM_EDENIED, "forbidden",
+                               "clients.startChats is off, so only the back-end makes groups and "
+                               "adds members" },
 };
 
 const wkim_group_result *wkim_reply_group_result(const wkim_reply *r)

@@ -6,6 +6,7 @@
 
 #include "cluster/scatter.h"
 #include "im/answer.h"
+#include "im/company.h"
 #include "im/profile.h"
 #include "im/refusal.h"
 #include "im/relation.h"
@@ -35,6 +36,11 @@ int wk_people_need_lists(const wkim_node *n)
     if (rc == WKIM_OK && !im_relations_are_stored(n->im))
         return wk_refuse(WKIM_ECONFIG, "the data source supplies the users' allow and deny lists");
     return rc;
+}
+
+bool wk_people_hide_strangers(const wkim_node *n)
+{
+    return n->im && im_company_matters(n->im);
 }
 
 static int profile_key(struct wk_channel_key *key, const wkim_profile *p)
@@ -195,6 +201,60 @@ static void profile_fill_list(struct wk_api_call *a, struct wkim_reply *r)
     }
 }
 
+/* Whether clients.startChats shows this profile only if its user is in the reader's chats. */
+static bool profile_needs_company(const struct wk_api_call *a, const struct wanted *w,
+                                  const struct im_profile *p)
+{
+    return w->key.type == WKIM_CHANNEL_PERSON && (im_profile_has_text(p) || p->flags) &&
+           !wk_slice_eq(w->key.id, wk_buf_slice(&a->text)) &&
+           !wk_slice_eq(w->key.id, WK_LIT(WKIM_SYSTEM_UID));
+}
+
+static void profile_hide_strangers(void *user, int code, const bool *found)
+{
+    struct wk_api_call *a = user;
+    struct wk_buf all = a->call.out;
+    struct wk_cursor rows = wk_cursor(wk_buf_slice(&all));
+    struct im_profile p;
+    struct wanted w;
+
+    a->call.out = (struct wk_buf)WK_BUF_INIT;
+    while (found && wanted_next(&w, &rows) && im_profile_take(&p, &rows)) {
+        if (profile_needs_company(a, &w, &p) && !*found++)
+            p = (struct im_profile){ .flags = 0 };
+        wanted_encode(&a->call.out, &w);
+        im_profile_encode(&a->call.out, &p);
+    }
+    wk_buf_fini(&all);
+    profile_answer(a, code);
+}
+
+/* The call has its answer, from which strangers have yet to be taken. */
+static void profile_ask_company(struct wk_api_call *a)
+{
+    struct wk_cursor rows = wk_cursor(wk_buf_slice(&a->call.out));
+    struct wk_buf others = WK_BUF_INIT, named = WK_BUF_INIT;
+    struct im_profile p;
+    struct wanted w;
+
+    while (wanted_next(&w, &rows) && im_profile_take(&p, &rows)) {
+        if (w.key.type != WKIM_CHANNEL_PERSON)
+            im_channel_key_encode(&named, w.key.type, w.key.id);
+        else if (profile_needs_company(a, &w, &p))
+            wk_buf_str(&others, w.key.id);
+    }
+    if (a->call.out.oom || others.oom || named.oom)
+        profile_answer(a, WKIM_ENOMEM);
+    else if (!others.n)
+        profile_answer(a, WKIM_OK);
+    else
+        im_company_ask(a->node->im, wk_buf_slice(&a->text), wk_buf_slice(&others),
+                       wk_buf_slice(&named), profile_hide_strangers, a);
+    wk_buf_fini(&others);
+    wk_buf_fini(&named);
+}
+
+/* a->text has the reader. */
 static void profile_gathered(struct wk_scatter *s)
 {
     struct wk_api_call *a = wk_scatter_user(s);
@@ -209,7 +269,10 @@ static void profile_gathered(struct wk_scatter *s)
         im_profile_encode(&a->call.out, &p);
     }
     wk_scatter_free(s);
-    profile_answer(a, rc);
+    if (rc == WKIM_OK && a->text.n && wk_people_hide_strangers(a->node))
+        profile_ask_company(a);
+    else
+        profile_answer(a, rc);
 }
 
 static void profile_gather(struct wk_api_call *a, wkim_slice reader)
@@ -260,7 +323,7 @@ int wkim_profiles_get(wkim_node *n, wkim_slice login_uid, const wkim_profile *wa
     wk_buf_bytes(&in, users.p, users.n);
     in.oom |= users.oom;
     if (rc == WKIM_OK)
-        rc = wk_api_prepare(&a, n, IM_PROFILES, 0, &in, WK_LIT(""), q, tag);
+        rc = wk_api_prepare(&a, n, IM_PROFILES, 0, &in, login_uid, q, tag);
     wk_buf_fini(&in);
     wk_buf_fini(&users);
     if (a)

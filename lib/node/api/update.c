@@ -128,6 +128,7 @@ static void update_fill(struct wk_api_call *a, struct wkim_reply *r)
         r->refusal = r->code != WKIM_EDENIED                 ? NULL
                      : c->cause == IM_REFUSED_CHANNEL_TYPE   ? "channel_not_accessible"
                      : c->cause == IM_REFUSED_CLIENT_CONTENT ? "content_not_allowed"
+                     : c->cause == IM_REFUSED_CLIENT_BUTTONS ? "content_not_allowed"
                      : c->cause == IM_REFUSED_MENTIONS       ? "content_not_allowed"
                                                              : "moderation_refused";
         snprintf(r->text, sizeof(r->text), "%s (reason %d)", a->refusal, c->reason);

@@ -170,6 +170,46 @@ static void ordinary_payloads_pass(void **state)
     }
 }
 
+static void every_spelling_of_buttons_is_found(void **state)
+{
+    static const char *const cards[] = {
+        "{'type':1,'content':'Pay','buttons':[{'label':'Pay','action':'pay'}]}",
+        "\xef\xbb\xbf \n{'buttons' : [] }",
+        "{'buttons':'[]'}",
+        "{'buttons':[],'buttons':null}",
+        "{'buttons':null,'buttons':[]}",
+        "{'\\u0062utton\\u0073':[]}",
+        "{'BUTTONS':[]}",
+        "{'button\xc5\xbf':[]}",
+        "{'\xc1\xa2uttons':[]}",
+        "{buttons:[]}",
+        "{`buttons`:[]}",
+        "/* a card */{'buttons':[]}",
+        "{'content':'a'/*{*/,'buttons':[]}",
+        "{'__proto__':{'buttons':[]}}",
+    };
+    static const char *const others[] = {
+        "buttons",
+        "{'type':1,'content':'buttons'}",
+        "{'type':1,'content':'{\\'buttons\\':[]}'}",
+        "{'type':1,'buttons':null}",
+        "{'type':1,'reply':{'payload':{'buttons':[]}}}",
+        "{'type':101,'button':[],'mouse_buttons':3,'__proto__':{}}",
+    };
+    char payload[256];
+    (void)state;
+
+    for (size_t i = 0; i < COUNT(cards); i++) {
+        if (!wk_content_may_have_buttons(payload_of(payload, cards[i])))
+            fail_msg("%s", cards[i]);
+    }
+    for (size_t i = 0; i < COUNT(others); i++) {
+        if (wk_content_may_have_buttons(payload_of(payload, others[i])))
+            fail_msg("%s", others[i]);
+    }
+    assert_true(wk_content_may_have_buttons(WK_LIT("{\0b\0u\0t\0t\0o\0n\0s\0:\0[\0]\0}\0")));
+}
+
 static void typing_has_one_form(void **state)
 {
     static const struct {
@@ -252,6 +292,7 @@ int main(void)
         cmocka_unit_test(every_way_to_write_the_key_is_found),
         cmocka_unit_test(wide_encodings_are_found),
         cmocka_unit_test(ordinary_payloads_pass),
+        cmocka_unit_test(every_spelling_of_buttons_is_found),
         cmocka_unit_test(typing_has_one_form),
         cmocka_unit_test(mentions_are_read),
     };

@@ -104,6 +104,7 @@ const CHINESE: Record<string, ((reason: Reason) => string) | undefined> = {
   node_awaited: (r) => `cluster.initNodes 中的节点 ${r.node} 还没有加入`,
   node_joining: (r) => `节点 ${r.node} 正在加入，还没有成员列表`,
   node_starting: (r) => `节点 ${r.node} 刚刚启动，正在联系其他节点`,
+  start_chats_differs: (r) => `节点 ${r.n} 关闭了 clients.startChats，但用户仍可通过节点 ${r.node} 联系陌生人`,
   retention_differs: (r) => `各节点的 ${r.subject} 不同，目前采用保留数据最多的值`,
   retention_paused: () => '有节点的保留设置未知，数据清理已暂停',
   limits_asleep: (r) => `节点 ${r.node} 上有 ${r.n ?? 0} 个频道的保留限制处于休眠状态，不会删除消息`,

@@ -49,6 +49,8 @@ void wk_demo_put_features(struct wk_req *r, struct wk_jsonbuf *b)
     const bool has_folder = port && *demo_setting(r, "files.dir");
 
     wk_jsonbuf_lit_u64(b, "{\"files\":", has_folder || *demo_setting(r, "files.s3.publicUrl"));
+    wk_jsonbuf_member_u64(b, "file_bytes_max",
+                          (uint64_t)wkim_config_int(api->config, "files.maxSize"));
     wk_jsonbuf_member_u64(b, "level", wkim_node_level(wk_req_node(r)));
     wk_jsonbuf_member_u64(b, "self_service", api->self_service);
     wk_jsonbuf_member_u64(b, "start_chats",

@@ -10,7 +10,7 @@ import { withBrowser } from '../browser/browser.mjs';
 import { Server, repository } from '../sdk/server.mjs';
 import { eventually, summary, test } from '../sdk/suite.mjs';
 import { leaving } from './leaving.mjs';
-import { POSITIONS, animations, recording, tagged } from './samples.mjs';
+import { FILM, POSITIONS, animations, mp4, recording, restartedJpeg, tagged } from './samples.mjs';
 
 const SITE = 'http://127.0.0.1:8000';
 const server = await Server.one({ storage: { sync: false }, files: { dir: 'files', publicUrl: `${SITE}/im` },
@@ -126,6 +126,29 @@ async function preparing(page, check) {
       assert.deepEqual(large.size, [1280, 2560]);
     });
   }
+  await check("fill bytes, or a picture that is cut off, do not let the next picture's position through", async () => {
+    const next = tagged.jpeg(restartedJpeg([]), 1);
+    for (const first of [restartedJpeg([0xff]), restartedJpeg([0xff, 0xff, 0xff]), restartedJpeg([]).subarray(0, -2)]) {
+      assert.deepEqual((await prepared(Buffer.concat([first, next]))).size, [16, 8]);
+    }
+  });
+  await check('a long picture is not made narrower than 1,280 pixels, and one that no canvas can hold keeps its pixels', async () => {
+    for (const [size, orientation, sent] of [[[3000, 1400], 1, [2743, 1280]], [[200, 3200], 6, [3200, 200]], [[17000, 10], 6, [10, 17000]]]) {
+      const file = tagged.png(await paint('png', size, 'lines'), orientation).toString('base64');
+      const [width, height, bytes] = await page.evaluate((base64) => window.chat.preparePicture(window.blobOf(base64))
+        .then(async (picture) => [picture.width, picture.height, await window.base64Of(picture.file)]), file);
+      assert.deepEqual([[width, height], (await page.evaluate(looks, bytes)).slice(0, 2), POSITIONS.filter((one) => Buffer.from(bytes, 'base64').includes(one))], [sent, sent, []]);
+    }
+  });
+  await check('a file may have a location if it is a picture, or a video that has one or that we cannot read', async () => {
+    const text = (latin1) => Buffer.from(latin1, 'latin1');
+    const yes = [restartedJpeg([]), text('\0\0\0\x18ftypheic'), mp4(['\xa9xyz', '+48.85+002.29/']), mp4(['loci', '\0\0\0\0']), mp4(['name', 'cut off']).subarray(0, -1),
+      Buffer.concat([FILM, Buffer.alloc(3 << 19), text('LOCATION')]), text('RIFF\0\0\0\0AVI '), text('....G'.padEnd(192).repeat(4))];
+    const no = [mp4(['name', 'A walk']), FILM, recording(1), text('Go to the location'), text('')];
+    const answers = [];
+    for (const file of [...yes, ...no]) answers.push(await page.evaluate((base64) => window.chat.mayHaveLocation(window.blobOf(base64)), file.toString('base64')));
+    assert.deepEqual(answers, [...yes.map(() => true), ...no.map(() => false)]);
+  });
   await check('a screenshot stays sharp, and transparency and animation survive', async () => {
     const screenshot = await prepared(tagged.png(await paint('png', [1200, 800], 'lines'), 1));
     assert.deepEqual([screenshot.type, screenshot.lines], ['image/png', [0, 0, 0, 255, 255, 255, 255, 255]]);

@@ -56,3 +56,35 @@ export function animations(still) {
 export function recording(seconds) {
   return riff('RIFF', 'WAVE', riff('fmt ', little(2, 1, 1), little(4, 8000, 8000), little(2, 1, 8)), riff('data', Buffer.alloc(8000 * seconds, 128)));
 }
+
+// Two seconds of red, 16 pixels wide, in VP8.
+export const FILM = Buffer.from('GkXfowEAAAAAAAAQQoKFd2VibQBCh4ECQoWBAhhTgGcBAAAAAAACtRFNm3QBAAAAAAAAjE27AQAAAAAAABJTq4QVSalmU6yIAAAAAAAAAJhNuwEAAAAAAAASU6uEFlSua1'
+  + 'OsiAAAAAAAAAEF7JoBAAAAAAAAElOrhBBDp3BTrIj//////////027AQAAAAAAABJTq4QcU7trU6yIAAAAAAAAAo3smgEAAAAAAAASU6uEElTDZ1OsiP//////////FUmp'
+  + 'ZgEAAAAAAABhKtexgw9CQESJiECfQAAAAAAATYClR1N0cmVhbWVyIG1hdHJvc2thbXV4IHZlcnNpb24gMS4yMi4wAFdBmUdTdHJlYW1lciBNYXRyb3NrYSBtdXhlcgBEYY'
+  + 'gLZSr3iQ1yABZUrmsBAAAAAAAAX64BAAAAAAAAVteBAYOBAXPFiEc+kvGgD3tXI+ODhAvrwgBTboZWaWRlbwDgAQAAAAAAACOwgRC6gRCagQJVsAEAAAAAAAAQVbmBAVWx'
+  + 'gQZVuoEGVbuBBoaGVl9WUDgAH0O2dQEAAAAAAAER54EAo72BAACA8AIAnQEqEAAQAABHCIWFiIWEiAICAnWqA/gD+gINTRgA/v1u8//jmTcwxP+Obf/xYTwOKMj/8VEAo5'
+  + 'WBAMgAsQEAARAQABgAGFgv9AAIAACjlYEBkACxAQABEBAAGAAYWC/0AAgAAKOVgQJYALEBAAEQEAAYABhYL/QACAAAo5WBAyAAsQEAARAQABgAGFgv9AAIAACjlYED6ACx'
+  + 'AQABEBAAGAAYWC/0AAgAAKOVgQSwALEBAAEQEAAYABhYL/QACAAAo5WBBXgAsQEAARAQFGAAYWC/0AAgAACjlYEGQACxAQABEBAAGAAYWC/0AAgAAKOVgQcIALEBAAEQEA'
+  + 'AYABhYL/QACAAAHFO7awEAAAAAAAAcuwEAAAAAAAATs4EAtwEAAAAAAAAH94EB8YIBcA==', 'base64');
+
+const box = (name, ...body) => join(big(4, 8 + join(...body).length), name, ...body);
+
+// The boxes of a phone's MP4, with these entries behind its frames. The frames have the words of a position by chance.
+export const mp4 = (...entries) => join(box('ftyp', 'isom', big(4, 0)), box('mdat', '\xa9xyz'), box('moov', box('udta', ...entries.map((entry) => box(...entry)))));
+
+// `rowAt` gives the red, green and blue bytes of a row.
+export function png(width, height, rowAt) {
+  const rows = Array.from({ length: height }, (_, y) => join([0], rowAt(y)));
+  return join('\x89PNG\r\n\x1a\n', chunk('IHDR', big(4, width, height), [8, 2, 0, 0, 0]), chunk('IDAT', deflateSync(Buffer.concat(rows))), chunk('IEND'));
+}
+
+// Grey, 16 by 8 pixels, with these bytes before the restart between its two blocks.
+export function restartedJpeg(fill) {
+  const table = (kind) => segment(0xc4, [kind, 1], Buffer.alloc(16));
+  return join([0xff, 0xd8], segment(0xdb, [0], Buffer.alloc(64, 1)), segment(0xc0, [8], big(2, 8, 16), [1, 1, 0x11, 0]), table(0), table(0x10),
+    segment(0xdd, big(2, 1)), segment(0xda, [1, 1, 0, 0, 63, 0]), [0x3f], fill, [0xff, 0xd0, 0x3f], fill, [0xff, 0xd9]);
+}
+
+// 80 by 40 pixels. The upper half is red and green, and the lower half is blue. WebKit cannot write this format.
+export const WEBP = Buffer.from('UklGRqYAAABXRUJQVlA4IJoAAADwBwCdASpQACgAPm0skkYkIqGhLugAgA2JQBo+uB/APwA2orgH4V/sBxgPiB/K/wAu/+7AP5WB3v5KVLQomkg4Y0RG1bMXwAAA/vCbFU'
+  + '0wHjHScr1lv+Pd0j7vBf/5odYCTwlXcBqTHlH1gL84T0DNJfMJe6/fxkrDC8S/Q8Bs/XHs54nRlExsY8T7Y8EfxL47SAdpvDAAAAAA', 'base64');

@@ -54,12 +54,11 @@ struct wk_digest wk_hasher_end(struct wk_hasher *h)
     return digest;
 }
 
-int wk_digest_of(int folder, const char *id, struct wk_digest *out)
+int wk_digest_read(int fd, struct wk_digest *out)
 {
-    const int fd = openat(folder, id, O_RDONLY | O_CLOEXEC | O_NOFOLLOW | O_NONBLOCK);
     struct wk_hasher hasher = {};
     uint8_t block[65536];
-    int error = fd < 0 ? errno : 0;
+    int error = 0;
 
     for (ssize_t got = 1; !error && got;) {
         got = read(fd, block, sizeof(block));
@@ -68,9 +67,19 @@ int wk_digest_of(int folder, const char *id, struct wk_digest *out)
         else if (got > 0 && !wk_hasher_add(&hasher, wk_slice(block, (size_t)got)))
             error = ENOMEM;
     }
-    if (fd >= 0)
-        close(fd);
     *out = wk_hasher_end(&hasher);
+    return error;
+}
+
+int wk_digest_of(int folder, const char *id, struct wk_digest *out)
+{
+    const int fd = openat(folder, id, O_RDONLY | O_CLOEXEC | O_NOFOLLOW | O_NONBLOCK);
+
+    if (fd < 0)
+        return errno;
+    const int error = wk_digest_read(fd, out);
+
+    close(fd);
     return error;
 }
 
@@ -178,6 +187,14 @@ int wk_label_verify(int folder, const char *id)
     return differs || label.kind == WK_LABEL_DAMAGED ? EBADMSG : 0;
 }
 
+bool wk_label_is_outdated(const struct wk_label *l, const struct stat *file)
+{
+    const struct timespec *at = &file->st_mtim;
+
+    return at->tv_sec == l->written.tv_sec ? at->tv_nsec > l->written.tv_nsec
+                                           : at->tv_sec > l->written.tv_sec;
+}
+
 /* ---- the share of a pass --------------------------------------------------------------------- */
 
 /* Each file has its turn in one of seven rounds.  Out of turn, a pass reads every file that was
@@ -186,11 +203,8 @@ bool wk_share_takes(struct wk_share *s, const char *id, const struct stat *file,
                     const struct wk_label *l)
 {
     const uint64_t bytes = (uint64_t)file->st_size;
-    const struct timespec *at = &file->st_mtim;
-    const bool was_written = at->tv_sec == l->written.tv_sec ? at->tv_nsec > l->written.tv_nsec
-                                                             : at->tv_sec > l->written.tv_sec;
 
-    if (was_written || bytes != l->digest.bytes ||
+    if (wk_label_is_outdated(l, file) || bytes != l->digest.bytes ||
         wk_hash64(id, IM_FILE_ID_BYTES, 0) % SHARE_ROUNDS == s->round % SHARE_ROUNDS)
         return true;
     if (s->files >= SHARE_FILES || s->bytes + bytes > SHARE_BYTES)

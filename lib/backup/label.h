@@ -49,7 +49,11 @@ int wk_label_read(int folder, const char *id, struct wk_label *out);
 /* As wk_label_set_digest, and adds the digest to the stored label.  It does not sync that. */
 int wk_label_store_digest(int folder, const char *id, struct wk_label *l, struct wk_digest digest);
 
-/* Reads the whole file. */
+/* Whether the file was written after its label, which no upload and no copier does. */
+bool wk_label_is_outdated(const struct wk_label *l, const struct stat *file);
+
+/* These read to the end. */
+int wk_digest_read(int fd, struct wk_digest *out);
 int wk_digest_of(int folder, const char *id, struct wk_digest *out);
 /* Reads the label and the file.  It returns EBADMSG if either is damaged, and 0 also if the label
  * has no digest. */

@@ -1,12 +1,15 @@
 #include "backup/job/archive.h"
 
 #include <errno.h>
+#include <fcntl.h>
 #include <stdarg.h>
 #include <sys/file.h>
 #include <sys/stat.h>
 
 #include "backup/file.h"
 #include "backup/files.h"
+#include "backup/label.h"
+#include "backup/lost.h"
 #include "base/folder.h"
 #include "base/mem.h"
 
@@ -73,5 +76,12 @@ int wk_archive_has_file(struct wk_archive *a, const char *folder, const char *id
         return rc;
     if (stat(path, &st) != 0)
         return errno == ENOENT ? 0 : wk_backup_errno(a->err, path);
-    return (uint64_t)st.st_size == bytes;
+    if ((uint64_t)st.st_size != bytes)
+        return 0;
+    struct wk_label label;
+    const bool is_in_doubt = folder != a->files || wk_listed_has(folder, WK_FILES_LOST, id) ||
+                             wk_label_read(AT_FDCWD, path, &label) != 0 ||
+                             wk_label_is_outdated(&label, &st);
+
+    return !is_in_doubt || wk_files_has_intact(folder, id);
 }

@@ -65,7 +65,8 @@ int wk_archive_lock(struct wk_archive *a, int fd, const char *place);
 int wk_archive_fetch_files(struct wk_archive *a, const char *previous, wkim_backup_files *out);
 void wk_archive_say(const struct wk_archive *a, bool is_warning, const char *format, ...)
     __attribute__((format(printf, 3, 4)));
-/* Whether a folder of attachments has this one in its full size.  Returns 1, 0 or an error. */
+/* Whether a folder of attachments has this one intact.  Returns 1, 0 or an error.  a->files may be
+ * the node's own folder.  Of that, it reads only the files that there is a reason to doubt. */
 int wk_archive_has_file(struct wk_archive *a, const char *folder, const char *id, uint64_t bytes);
 
 /* keep.c.  `restored` is the id of the backup from which the new one's cluster was restored, or 0. */

@@ -15,6 +15,7 @@
 #include "backup/files.h"
 #include "backup/job/archive.h"
 #include "backup/job/program.h"
+#include "backup/label.h"
 #include "base/folder.h"
 #include "base/mem.h"
 
@@ -334,21 +335,64 @@ static int restic_read_head(struct wk_archive *a, const struct wk_saved *s,
     return rc;
 }
 
-static void restic_strike_one(void *wanted, json_t *file)
+struct restic_search {
+    json_t *wanted;
+    json_t *found; /* It has the path of each wanted file that the snapshot has in its full size. */
+};
+
+static void restic_find_one(void *user, json_t *file)
 {
+    const struct restic_search *s = user;
     const char *path = restic_text(file, "path");
     const size_t n = strlen(path);
     const char *id = path + (n > IM_FILE_ID_BYTES ? n - IM_FILE_ID_BYTES : 0);
 
-    if (json_equal(json_object_get(wanted, id), json_object_get(file, "size")))
-        (void)json_object_del(wanted, id);
+    if (json_equal(json_object_get(s->wanted, id), json_object_get(file, "size")))
+        (void)json_object_set(s->found, id, json_object_get(file, "path"));
+}
+
+/* restic takes the node's folder as it is.  So if the file is damaged there, the snapshot may have
+ * that damage too.  Returns 1, 0 or an error. */
+static int restic_is_intact(struct restic *r, const char *snapshot, const char *id,
+                            const char *saved)
+{
+    struct wk_archive *a = &r->archive;
+    struct wk_digest digest;
+    struct wk_label label;
+    struct wk_program p;
+    char path[PATH_MAX];
+    int rc = wk_backup_path(path, a->files, id, a->err);
+
+    if (rc != WKIM_OK)
+        return rc;
+    if (wk_label_read(AT_FDCWD, path, &label) != 0 || label.kind != WK_LABEL_DIGEST)
+        return 1;
+    rc = restic_start(r, &p, WORDS("dump", snapshot, saved), WK_PROGRAM_WRITES);
+    if (rc != WKIM_OK)
+        return rc;
+    const bool matches = wk_digest_read(p.fd, &digest) == 0 && wk_digest_eq(digest, label.digest);
+
+    rc = wk_program_finish(&p, a->err);
+    return rc == WKIM_OK ? matches : rc;
 }
 
 static int restic_strike_files(struct wk_archive *a, const struct wk_saved *s, json_t *wanted)
 {
     struct restic *r = (struct restic *)a;
+    struct restic_search search = { wanted, json_object() };
+    const char *snapshot = restic_id(r, s->files), *id;
+    json_t *path;
+    int rc = search.found ? restic_ask(r, WORDS("ls", "--json", snapshot), restic_find_one, &search)
+                          : wk_fail(a->err, WKIM_ENOMEM, "no memory to search a snapshot");
 
-    return restic_ask(r, WORDS("ls", "--json", restic_id(r, s->files)), restic_strike_one, wanted);
+    json_object_foreach(search.found, id, path) {
+        if (rc >= 0)
+            rc = restic_is_intact(r, snapshot, id, json_string_value(path));
+        if (rc > 0)
+            (void)json_object_del(wanted, id);
+    }
+    json_decref(search.found);
+    return rc < 0 ? rc : WKIM_OK;
 }
 
 static int restic_pin(struct wk_archive *a, const struct wk_saved *s, unsigned pins)

@@ -10,6 +10,7 @@
 #include "node/backup_gather.h"
 #include "node/backup_source.h"
 #include "node/data.h"
+#include "node/files/check.h"
 #include "node/files/dir.h"
 
 #define CHUNK_BYTES (1u << 20)
@@ -30,6 +31,7 @@ struct job {
     bool with_files;
     const char *previous; /* behind `dir`; may be empty */
     struct wk_files_source source;
+    struct wk_share share; /* the files of the folder that this backup verifies */
     wkim_backup_files files;
     /* Under the lock. */
     bool asks_files; /* the call that waits wants file_name from file_offset, and not the stream */
@@ -88,6 +90,27 @@ static int backup_expect(struct job *j, wkim_queue *q, uint64_t tag)
 
 /* ---- the thread ------------------------------------------------------------------------------ */
 
+static uint64_t backup_visit(void *user, const char *id)
+{
+    struct job *j = user;
+
+    if (!j->share.round)
+        j->share = wk_file_check_next_share(j->gather.node);
+    return wk_file_check_one(j->gather.node, id, &j->share);
+}
+
+/* The copier asks for the label of each file that it is about to copy.  It would leave a damaged one
+ * out, so the node must know of that too. */
+static void backup_verify_if_copied(const struct job *j, const char *name)
+{
+    char id[IM_FILE_ID_BYTES + 1] = "";
+
+    if (strlen(name) <= IM_FILE_ID_BYTES || !im_is_file_id(wk_slice(name, IM_FILE_ID_BYTES)))
+        return;
+    memcpy(id, name, IM_FILE_ID_BYTES);
+    (void)wk_file_check_one(j->gather.node, id, NULL);
+}
+
 /* A wkim_backup_fetch_fn for the node's folder, which answers in the chunk. */
 static int backup_fetch(void *user, const char *name, uint64_t offset, wkim_slice *bytes)
 {
@@ -101,6 +124,8 @@ static int backup_fetch(void *user, const char *name, uint64_t offset, wkim_slic
 
     if (rc == WKIM_OK && (folder.trouble == WK_FILES_DIFFER || folder.trouble == WK_FILES_HUNG))
         rc = wk_fail(&j->err, WKIM_EIO, "the attachments cannot be saved: %s", folder.cause);
+    if (rc == WKIM_OK)
+        backup_verify_if_copied(j, name);
     if (rc == WKIM_OK)
         rc = wk_files_read(&j->source, name, offset, &j->chunk, &j->err);
     *bytes = wk_buf_slice(&j->chunk);
@@ -277,6 +302,9 @@ static int backup_make_whole(struct job *j, uint64_t began_ms)
     if (rc == WKIM_OK && *j->dir && j->source.root)
         rc = backup_save_files(j);
     wk_files_source_fini(&j->source);
+    if (j->with_files) /* A reader that sees the folder itself, such as restic, lists nothing. */
+        wk_file_check_ask(j->gather.node,
+                          j->source.is_listed ? WK_FILE_PASS_RECORDS : WK_FILE_PASS_SHARE);
     if (rc != WKIM_OK && j->gather.cancelled && *j->reader_error) {
         (void)wk_fail(&j->err, rc, "%s", j->reader_error);
         (void)wk_mark_write(n->data_dir, FAILED_MARK, &began_ms, &(wkim_error){ 0 });
@@ -383,6 +411,8 @@ static int backup_start(struct wkim_node *n, const wkim_backup_options *o, wkim_
         j->lease_ms = o->lease_ms;
         j->with_files = o->files;
         j->source.root = o->files ? wk_file_dir_path(n) : NULL;
+        j->source.visit = backup_visit;
+        j->source.user = j;
         j->files.size = sizeof(j->files);
         j->previous = memcpy(j->dir + strlen(dir) + 1, previous, strlen(previous) + 1);
         j->gather.id = (id & ID_MASK) | 1;

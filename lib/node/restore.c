@@ -1,6 +1,7 @@
 /* Drives an online restore.  All its progress is in the slots: backup/README has the steps. */
 #include "node/restore.h"
 #include <time.h>
+#include "backup/lost.h"
 #include "backup/restore.h"
 #include "base/hash.h"
 #include "base/sized.h"
@@ -315,11 +316,13 @@ int wkim_restore(const wkim_restore_options *options, wkim_backup *out)
 
     if (rc != WKIM_OK)
         return rc;
-    if (!o.node == !o.data_dir)
+    if (!o.lost_files && !o.node == !o.data_dir)
         return wk_refuse(WKIM_EINVAL, "a restore needs either node or data_dir");
     if (o.node && o.node->world)
         return wk_node_refuse_simulated("restore");
     if (o.node && !o.node->remote && !o.config)
         o.config = o.node->cfg;
+    if (o.lost_files)
+        return wk_restore_lost(&o);
     return o.node ? restore_online(&o, out) : wk_backup_read(&o, NULL, out);
 }

@@ -9,6 +9,7 @@
 #include "fulltext/fulltext.h"
 #include "http/manager/respond.h"
 #include "node/backup_gather.h"
+#include "node/files/check.h"
 #include "node/files/deleter.h"
 #include "node/files/dir.h"
 #include "node/given_up.h"
@@ -476,6 +477,16 @@ static void checks_attachments(struct wk_file_dir *dir, long long id, json_t *li
                        "attachments fail on node %lld: %s", id, s.cause);
 }
 
+static void checks_lost_files(const wkim_node *n, long long id, json_t *list)
+{
+    const struct wk_file_losses lost = wk_file_check_losses(n);
+
+    if (lost.files)
+        wk_problem_add(list, WK_PROBLEM_ATTACHMENTS_LOST, id, (long long)lost.files,
+                       "node %lld knows of attachments (%lld) that are missing or damaged, such as %s",
+                       id, (long long)lost.files, lost.example);
+}
+
 static void checks_file_deletion(const wkim_node *n, long long id, json_t *list)
 {
     const struct wk_file_figures f = wk_file_deleter_figures(n);
@@ -548,6 +559,7 @@ void wk_check_node(struct wk_monitor *m, const struct wk_status *s, const json_t
     checks_search(m->http->host.fulltext, s->node, list);
     checks_filters(m->http->host.plugins, s->node, list);
     checks_attachments(m->http->node->file_dir, s->node, list);
+    checks_lost_files(m->http->node, s->node, list);
     checks_backup(m->http->node, s->node, list);
     checks_figures(m->http->node, report, s->node, list);
 }

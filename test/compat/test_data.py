@@ -1,8 +1,12 @@
 """Data folders, backups and bundles of the previous release open whole, and a single node can roll back."""
 import gzip
 import shutil
+from unittest import mock
 
-from releases import LEVEL, NEW, Case, command, start, status, with_a_new_level
+from releases import LEVEL, NEW, Case, command, srv, start, status, with_a_new_level
+
+# isort: split
+import file_store
 
 
 def export(program, node, name):
@@ -72,6 +76,33 @@ class Folders(Case):
             self.assertEqual(status(start(NEW, node))["level"], level)
             start(program, node)
             verify()
+
+
+class Attachments(Case):
+    def test_a_rollback_uses_the_folder_and_the_backups_that_have_digests(self):
+        folder, backups = self.folder / "files", self.folder / "backups"
+        with mock.patch.object(srv, "PROGRAM", str(self.old.server)):
+            node, ann, _ = file_store.start(self, file_store.in_folder(folder), {"backup": {"dir": str(backups)}})
+        files = [ann.store(b"picture")]
+        start(NEW, node)
+        ann = file_store.Owner(node, "ann")
+        files.append(ann.store(b"picture"))
+        command(NEW, node, "backup", "new")
+        self.assertEqual({label.read_bytes() for label in folder.glob("*/*/*.type")}, {b"image/png"}, "digests wait for the level")
+        node.stop()
+        for lost in folder, node.root / "data/data":
+            shutil.rmtree(lost)
+        command(self.old.server, node, "restore", backups / "new")
+        self.assertEqual([b"xxh3" in label.read_bytes() for label in folder.glob("*/*/*.type")], [True, True])
+        ann = file_store.Owner(start(self.old.server, node), "ann")
+        for file in files:
+            code, headers, body = file_store.fetch(ann.link(file))
+            self.assertEqual((code, headers["Content-Type"], body), (200, "image/png", b"picture"))
+        command(self.old.server, node, "backup", "old", "--files")
+        (backups / "old/files" / files[0]).write_bytes(b"PICTURE")
+        self.assertIn(files[0], command(NEW, node, "check-backup", backups / "old", code=3))
+        self.assertEqual(node.post("/file/delete", {"file_id": files[0]})[0], 200)
+        srv.wait_for(lambda: file_store.stored(folder) == {files[1], files[1] + ".type"})
 
 
 class Copies(Case):

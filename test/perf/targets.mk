@@ -51,8 +51,10 @@ perf-memory: server load ## resident memory per idle connection and per replica 
 	@sh test/network.sh python3 test/perf/memory.py
 
 .PHONY: perf-files
-perf-files: server ## memory while 100 slow clients move files of files.dir, and a download's CPU time beside nginx
-	$(call install_deps,nginx)
+perf-files: server ## memory while 100 slow clients move files of files.dir, and the CPU time of downloads and uploads
+	$(call install_deps,nginx git)
+	@test -d build/1ccc7bde || { mkdir -p build/1ccc7bde && git archive 1ccc7bde | tar -x -C build/1ccc7bde; }
+	@MAKEFLAGS= $(MAKE) -s -C build/1ccc7bde -j$(JOBS) OPT='$(OPT) -w' COMMIT=1ccc7bde server
 	@sh test/network.sh python3 test/perf/files.py
 
 .PHONY: perf-backup

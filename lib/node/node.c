@@ -26,6 +26,7 @@
 #include "node/clock.h"
 #include "node/data.h"
 #include "node/eraser.h"
+#include "node/files/check.h"
 #include "node/files/deleter.h"
 #include "node/files/dir.h"
 #include "node/hook.h"
@@ -642,6 +643,7 @@ void wkim_node_free(wkim_node *n)
         n->remote->destroy(n->remote);
     if (n->started)
         (void)wkim_node_stop(n, 10000);
+    wk_file_check_free(n);
     wk_file_dir_stop(n);
     wk_file_deleter_stop(n->file_deleter);
     for (uint32_t i = 0; n->per && n->shards && i < n->n_shards; i++)
@@ -739,6 +741,8 @@ int wk_node_start_watched(wkim_node *n, const struct wk_start_watch *watch)
         rc = node_start(n, watch, err);
     if (rc == WKIM_OK)
         rc = wk_file_dir_start(n, err);
+    if (rc == WKIM_OK)
+        rc = wk_file_check_start(n, err);
     return (int)wk_error_end(rc);
 }
 

@@ -27,7 +27,7 @@ reply    room   .    x    x    x    x    x    x    x    x    .     .     x    x 
 batch    direct .    x    x    -    -    x    -    -    -    x     x     -    -    x    x    x    x    x    -    -    .    x    .
 typing   direct .    x    x    -    -    x    -    -    -    x     x     -    -    x    -    -    .    x    -    -    -    -    .
 typing   group  .    x    x    x    x    x    x    x    x    .     .     x    x    x    -    -    .    x    -    -    -    -    .
-typing   room   d    x    x    x    x    x    x    x    x    d     d     x    x    x    -    -    d    x    d    d    -    -    .
+typing   room   d    x    x    x    x    x    x    x    x    d     d     x    x    x    -    -    d    x    d    d    -    -    d
 edit     direct .    x    x    -    -    x    -    -    -    x     x     -    -    x    x    x    x    x    -    -    .    x    .
 edit     group  .    x    x    x    x    x    x    x    x    .     .     x    x    x    x    x    x    x    -    .    .    x    .
 edit     room   .    x    x    x    x    x    x    x    x    .     .     x    x    x    x    x    x    x    x    x    x    x    .

@@ -1,9 +1,10 @@
 // Does the "Try it" steps of the tutorial or of a guide in Chromium. manual.py has saved that page's code blocks into
 // the current directory, and has started its node and back-end.  usage: drive.mjs NAME
 import assert from 'node:assert/strict';
+import { execFileSync } from 'node:child_process';
 import { createHmac } from 'node:crypto';
 import { once } from 'node:events';
-import { readFileSync } from 'node:fs';
+import { readFileSync, readdirSync } from 'node:fs';
 import { createServer } from 'node:https';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { fileURLToPath } from 'node:url';
@@ -160,6 +161,83 @@ async function element(open) {
   await tab.sees('.message', 'Good morning');
   await tab.send('Good day');
   await tab.shoot('element');
+}
+
+// The shop of the marketplace, which has the element on some of its pages.
+class ShopTab extends ElementTab {
+  async signIn(uid) {
+    await this.submit('#sign-in', { uid, password: PASSWORDS[uid] });
+    await this.page.waitForSelector('#sign-out');
+  }
+
+  press(label) {
+    return this.find('.message :is(a, button)', label).click();
+  }
+
+  hasBadge(count) {
+    return this.page.locator(count ? `wkim-unread[count="${count}"]` : 'wkim-unread').waitFor({ state: count ? 'visible' : 'hidden' });
+  }
+}
+
+// The text of the first e-mail that the mail server has got for this address.
+async function mailTo(address) {
+  const decode = 'import email, sys; sys.stdout.buffer.write(email.message_from_file(sys.stdin).get_payload(decode=True))';
+  for (const end = Date.now() + WAIT_MS; Date.now() < end; await sleep(200)) {
+    const mail = readdirSync('mail/new').map((name) => readFileSync(`mail/new/${name}`, 'utf8')).find((text) => text.includes(`X-RcptTo: ${address}`));
+    if (mail) return execFileSync('python3', ['-c', decode], { input: mail, encoding: 'utf8' });
+  }
+  throw new Error(`no e-mail to ${address}`);
+}
+
+// Sessions are cookies, so the seller has a browser of his own.
+async function marketplace(open) {
+  const [chat, shop] = ['chat.mjs', 'shop.mjs'].map((file) => readFileSync(file, 'utf8').split('\n').filter((line) => line.trim()));
+  const lines = chat.length + shop.filter((line) => /chat/.test(line)).length;
+  assert.ok(lines <= 80, `the chat takes ${lines} lines`);
+  assert.doesNotMatch([chat, shop].join(), /wkim-client|wukongimjssdk/);
+  assert.equal(await status('/chat-hook', [{ uid: 'ben', channel_id: 'forged', messages: [] }]), 401);
+
+  const anna = new ShopTab((await open('')).page);
+  await anna.signIn('anna');
+  await anna.submit('#buy');
+  await anna.sees('.message', 'Anna Berg has ordered: Blue teapot');
+  const order = anna.page.url();
+  await anna.send('Is it <b>safe</b> in a Spülmaschine?');
+
+  await withBrowser(async (context) => {
+    context.setDefaultTimeout(WAIT_MS);
+    const ben = new ShopTab(await context.newPage());
+    await ben.page.goto(SITE);
+    await ben.signIn('ben');
+    await ben.hasBadge(2);
+    await ben.shoot('marketplace-badge');
+    const mail = await mailTo('ben@example.com');
+    assert.match(mail, /^Anna Berg has ordered: Blue teapot/);
+    await ben.page.goto(mail.match(/^http\S+$/m)[0]);
+    await ben.sees('.message', 'Is it <b>safe</b> in a Spülmaschine?');
+    await ben.hasBadge(0);
+    await ben.sees(`header a[href="${order}"]`);
+    await ben.sees(`.message a[href="${order}"]`, 'View the order');
+    await ben.send('It is');
+    await anna.sees('.message', 'It is');
+    await anna.sees('.message', 'Ben Okafor');
+    const [refusal] = await Promise.all([anna.page.waitForEvent('dialog'), anna.press('Mark as shipped')]);
+    assert.equal(refusal.message(), 'Only the seller can do that');
+    await ben.press('Mark as shipped');
+    await Promise.all([anna, ben].map((tab) => tab.sees('.message', 'The order is on its way.')));
+    await Promise.all([anna.shoot('marketplace-buyer'), ben.shoot('marketplace-seller')]);
+
+    await ben.submit('#sign-out');
+    await ben.signIn('chen');
+    assert.equal((await ben.page.goto(order)).status(), 404);
+    await ben.page.goto(`${SITE}/messages`);
+    await ben.sees('#me');
+    assert.equal(await ben.find('.chat-row, #new-chat:visible').count(), 0);
+    const { token } = await (await context.request.get(`${SITE}/chat-token`)).json();
+    const headers = { Authorization: `Bearer ${token}`, 'X-WK-Uid': 'chen', 'X-WK-Device-Flag': '1' };
+    const answer = await context.request.post('http://127.0.0.1:5400/profiles', { headers, data: { uids: ['anna'] } });
+    assert.deepEqual((await answer.json()).users.map(({ name }) => name), ['']);
+  });
 }
 
 // The page of the tutorial's second part.
@@ -428,7 +506,7 @@ async function goLive(open) {
   await ben.sees('.picture[data-state="shown"]');
 }
 
-const steps = { 'first-page': firstPage, element, tutorial, 'go-live': goLive, community, 'live-stream': liveStream, assistant, 'support-desk': supportDesk }[process.argv[2]];
+const steps = { 'first-page': firstPage, element, tutorial, 'go-live': goLive, marketplace, community, 'live-stream': liveStream, assistant, 'support-desk': supportDesk }[process.argv[2]];
 
 await withBrowser(async (context) => {
   const errors = [];

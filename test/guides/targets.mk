@@ -36,7 +36,7 @@ docs-test: api-docs ## the API reference has every public function and method
 	@PYTHONPATH=$(B)/docs-input sh test/suites.sh "python3 test/guides/reference.py $(B)/docs"
 
 guides: lib server load web app-packages ## check the manual's links and run its commands (PAGES="docs/operations/cluster.md ...")
-	$(call install_deps,python3 curl openssl jq nginx caddy prometheus prometheus-alertmanager $(DEPS_GUIDES) $(DEPS_BROWSER))
+	$(call install_deps,python3 curl openssl jq nginx caddy prometheus prometheus-alertmanager python3-aiosmtpd $(DEPS_GUIDES) $(DEPS_BROWSER))
 	@sh test/browser/run.sh --version >/dev/null
 	@sh bindings/python/stage.sh $(B)
 	@sh test/suites.sh "python3 test/guides/pages.py" "sh test/network.sh python3 test/guides/manual.py $(B) $(PAGES)"

@@ -5,8 +5,8 @@ import { h, modal } from './dom.js';
 import { portrait } from './face.js';
 import { t } from './i18n.js';
 import type { Store } from './model.js';
-import { personRow, rowsIn } from './person.js';
 import { profileDialog } from './profile.js';
+import { blockedList } from './safety.js';
 
 export function accountDialog(store: Store): void {
   const { directory, connection: { people } } = store;
@@ -21,20 +21,16 @@ export function accountDialog(store: Store): void {
   const me = portrait(store, store.uid, PERSON);
   const privacy = toggle(store, { id: 'privacy', icon: 'lock', text: t('onlyKnown') },
     () => whoMayWrite === 'known', (on) => readPrivacy(on ? 'known' : 'everyone'));
-  const list = h('div', { id: 'blocked' });
-  const none = h('p', { class: 'hint' }, t('nobodyBlocked'));
-  const showBlocked = rowsIn(list, (uid) => personRow(store, uid, {},
-    h('button', { class: 'quiet', type: 'button', onclick: () => store.attempt(directory.block(uid, false)) }, t('unblock'))));
+  const blocked = blockedList(store);
   const dialog = modal(t('settings'), toolButton('close', t('close'), () => dialog.close(), { class: 'tool corner' }), me.node,
     h('section', null, choiceButton({ id: 'edit-profile', icon: 'edit', text: t('editProfile'),
       action: () => { dialog.close(); store.attempt(profileDialog(store)); } })),
-    h('section', null, h('h3', null, t('privacy')), privacy.node, h('p', { class: 'hint' }, t('onlyKnownAbout'))),
-    h('section', null, h('h3', null, t('blockedPeople')), list, none));
+    directory.startsChats && h('section', null, h('h3', null, t('privacy')), privacy.node, h('p', { class: 'hint' }, t('onlyKnownAbout'))),
+    h('section', null, h('h3', null, t('blockedPeople')), blocked.node));
   keepDrawn(store, dialog, () => {
     me.draw();
     privacy.draw();
-    showBlocked([...directory.blocked]);
-    none.hidden = directory.blocked.size > 0;
+    blocked.draw();
   });
   store.attempt(Promise.all([readPrivacy().then(privacy.draw), directory.readBlocked()]));
 }

@@ -1,23 +1,24 @@
 // What users can do with a stored message: reply, react, copy, edit, recall and report.
 import { tooLong, whyLocked } from './composer.js';
+import { TEXT } from './content.js';
 import { confirmDialog, formDialog, menu, toolButton } from './controls.js';
 import { rank } from './directory.js';
 import { h } from './dom.js';
 import { emojiDialog } from './emoji.js';
-import { t } from './i18n.js';
+import { numberText, t } from './i18n.js';
 import { labelsOf, mentionIn } from './mentions.js';
 import type { Chat, Message, Store, View } from './model.js';
 import { fullName } from './person.js';
 import { pinChoice } from './pins.js';
 import { senderChoices } from './room.js';
-import { reportDialog } from './safety.js';
+import { blockChoice, reportDialog } from './safety.js';
 import { textOf } from './stream.js';
 
 const EMOJI = ['👍', '❤️', '😂', '🎉', '😮', '🙏'];
 
 function editDialog(store: Store, c: Chat, m: Message): void {
   const seen = { ...m };
-  const field = h('textarea', { id: 'edit-text', rows: 4, value: m.text,
+  const field = h('textarea', { id: 'edit-text', dir: 'auto', rows: 4, value: m.text,
     'aria-label': t('editMessage') });
   const submit = async () => {
     const text = field.value.trim();
@@ -45,12 +46,13 @@ export function actionsMenu(event: MouseEvent, store: Store, c: Chat, m: Message
     writes() && !c.rootSeq && choice('replyInThread', 'thread', () => store.emit('thread', { rootSeq: m.seq })),
     pinChoice(store, c, m),
     Boolean(navigator.clipboard && textOf(m)) && choice('copy', 'copy', () => store.attempt(copy())),
-    writes() && mine && m.kind === 'text' && !m.stream && choice('edit', 'edit', () => editDialog(store, c, m)),
+    writes() && mine && m.type === TEXT && !m.stream && !m.buttons?.length && choice('edit', 'edit', () => editDialog(store, c, m)),
     !mine && Boolean(m.from) && store.directory.writable && choice('report', 'flag', () => reportDialog(store, m)),
     (mine || store.directory.power(c) >= rank('admin')) && choice('recall', 'trash', () => mine ? store.attempt(recall())
       : confirmDialog(t('recall'), t('recallAbout', { name: fullName(store, m.from) }), recall), true),
     !mine && Boolean(m.from) && store.directory.power(c) >= rank('admin') && choice('recallAll', 'trash',
       () => confirmDialog(t('recallAll'), t('recallAllAbout', { name: fullName(store, m.from) }), recallAll), true),
+    Boolean(m.from) && blockChoice(store, m.from),
     ...senderChoices(store, c, m.from),
   ], { node: emojis, draw: () => { emojis.hidden = !writes(); } });
 }
@@ -65,7 +67,7 @@ export function reactionBar(store: Store, m: Message): View {
       drawn = m.reactions;
       node.replaceChildren(...m.reactions.map(({ emoji, count, mine }) =>
         h('button', { class: 'reaction', type: 'button', 'aria-pressed': String(Boolean(mine)), disabled: store.visitor,
-          onclick: () => store.attempt(store.updates.toggleReaction(m, emoji)) }, `${emoji} ${count}`)));
+          onclick: () => store.attempt(store.updates.toggleReaction(m, emoji)) }, `${emoji} ${numberText(count)}`)));
     },
   };
 }

@@ -1,5 +1,6 @@
 // Message payloads as the demo shows them. The payload is JSON with a `type`; what it is not able to
-// show stays a message with a number, never an error.
+// show stays a message that says so, never an error.
+import { isLink } from './dom.js';
 
 export const TEXT = 1;
 const PICTURE = 2;
@@ -8,6 +9,7 @@ export const FILE = 8;
 const COMMAND = 99;
 const NAME_MAX = 100;
 const MENTIONS_MAX = 100;
+const BUTTONS_MAX = 20;
 // A file's payload has no media type, so its name chooses the player.
 const PLAYERS = { video: /\.(m4v|mov|mp4|ogv|webm)$/i, audio: /\.(aac|flac|m4a|mp3|oga|ogg|opus|wav|weba)$/i };
 
@@ -15,9 +17,9 @@ const PLAYERS = { video: /\.(m4v|mov|mp4|ogv|webm)$/i, audio: /\.(aac|flac|m4a|m
 const scalar = (value) => typeof value === 'object' ? undefined : value;
 
 function fill(template, extra) {
-  return template.replace(/\{(\d+)\}/g, (all, i) => {
+  return template.replace(/\{(\d+)\}/g, (_, i) => {
     const who = Array.isArray(extra) ? extra[Number(i)] : undefined;
-    return String(scalar(who?.name) ?? scalar(who?.uid) ?? all).slice(0, NAME_MAX);
+    return String(scalar(who?.name) ?? scalar(who?.uid) ?? '…').slice(0, NAME_MAX);
   });
 }
 
@@ -30,10 +32,22 @@ export function references({ mention, reply }) {
   };
 }
 
-// {kind: 'text' | 'picture' | 'file' | 'system' | 'other' | 'unreadable' | 'command', text, type, picture, attachment}
+// A button needs a label, and an address that is a link or else an action.
+function buttonsOf({ buttons }) {
+  const isText = (value) => typeof value === 'string' && value.trim() !== '';
+  return (Array.isArray(buttons) ? buttons.slice(0, BUTTONS_MAX) : [])
+    .filter((button) => isText(button?.label) && (isLink(button.url) || isText(button.action)))
+    .map(({ label, url, action }) => (isLink(url) ? { label, url } : { label, action }));
+}
+
+// {kind: 'text' | 'picture' | 'file' | 'system' | 'other' | 'unreadable' | 'command', text, type, picture, attachment, buttons}
 // Only the system account, whose `from` is empty, writes notices. A user's notice is that user's text.
 export function describe(payload, from) {
-  if (payload === null || typeof payload !== 'object') return { kind: 'unreadable', text: '', type: 0 };
+  if (payload === null || typeof payload !== 'object') return { kind: 'unreadable', text: '', type: 0, buttons: [] };
+  return { ...contentOf(payload, from), buttons: buttonsOf(payload) };
+}
+
+function contentOf(payload, from) {
   const type = Number(scalar(payload.type)) || 0;
   const text = String(scalar(payload.content) ?? '');
   if (type === TEXT) return { kind: 'text', text, type };
@@ -49,5 +63,5 @@ export function describe(payload, from) {
   if (type === COMMAND) return { kind: 'command', text: '', type };
   if (type >= 1000 && type <= 2000)
     return { kind: from ? 'text' : 'system', text: fill(text, payload.extra), type };
-  return { kind: 'other', text: '', type };
+  return { kind: text ? 'text' : 'other', text, type }; // A type of the app's own shows its `content`.
 }

@@ -1,6 +1,6 @@
 // Menus, forms and switches.
 import { errorText } from './api.js';
-import { h, icon, modal, place } from './dom.js';
+import { h, icon, isRightToLeft, modal, place } from './dom.js';
 import { t } from './i18n.js';
 import type { Chat, Store, View } from './model.js';
 
@@ -37,7 +37,7 @@ export function placeAt(dialog: HTMLElement, x: number, y: number): void {
 
 /** Opens beside the button or the pointer; on a phone, at the bottom. Its choices follow the store while it is open. */
 export function menu(store: Store, event: MouseEvent, title: string, choices: () => (Choice | false)[], top?: View): void {
-  const { right, bottom } = (event.currentTarget as HTMLElement).getBoundingClientRect();
+  const { left, right, bottom } = (event.currentTarget as HTMLElement).getBoundingClientRect();
   const dialog: HTMLDialogElement = modal(title, top?.node);
   const fixed = [...dialog.children];
   const causes = ['people', 'list', 'link'];
@@ -50,7 +50,7 @@ export function menu(store: Store, event: MouseEvent, title: string, choices: ()
     top?.draw();
     place(dialog, [...fixed, ...drawn.values(), ...dialog.querySelectorAll('.toasts')]);
     if (!buttons().includes(document.activeElement as HTMLButtonElement)) buttons()[0]?.focus();
-    const [x, y] = event.type === 'contextmenu' ? [event.clientX, event.clientY] : [right - dialog.offsetWidth, bottom + 4];
+    const [x, y] = event.type === 'contextmenu' ? [event.clientX, event.clientY] : [isRightToLeft(dialog) ? left : right - dialog.offsetWidth, bottom + 4];
     placeAt(dialog, x, y);
   };
   dialog.className = 'menu';

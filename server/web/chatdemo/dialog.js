@@ -11,7 +11,8 @@ export function badName(id) {
 }
 
 async function makeGroup(store, name, uids, picture, unknown) {
-  if (!uids.length || uids.some(badName)) throw new Error(t(uids.length ? 'idBad' : 'membersMissing'));
+  if (uids.some(badName)) throw new Error(t('idBad'));
+  if (!uids.length && !store.directory.writable) throw new Error(t('membersMissing')); // Its maker could never add anybody.
   await unknown.check(uids);
   const { id, skipped } = store.api.selfService ? await store.connection.makeGroup(name, uids)
     : { id: await store.api.makeGroup(name, [store.uid, ...uids]) };
@@ -25,7 +26,7 @@ async function makeGroup(store, name, uids, picture, unknown) {
 export function newChatDialog({ store, onStart }) {
   const { api, uid } = store;
   let mode = 'person';
-  const id = h('input', { id: 'chat-id', maxlength: 100, autocapitalize: 'none', autocomplete: 'off',
+  const id = h('input', { id: 'chat-id', dir: 'auto', maxlength: 100, autocapitalize: 'none', autocomplete: 'off',
     spellcheck: 'false' });
   const idLabel = h('label', { for: 'chat-id' });
   const contacts = suggestions(store, id, open, () => false);
@@ -33,8 +34,9 @@ export function newChatDialog({ store, onStart }) {
   const picture = pictureUpload(uid, '');
   const unknown = unknownIds(store);
   const opens = h('p', { class: 'hint' }, t('roomOpens'));
+  const later = h('p', { class: 'hint' }, t('membersLater'));
   const labels = { person: t('withPerson'), join: t('joinGroup'), make: t('makeGroup'), room: t('room') };
-  const tabs = api.modes.map((m) => h('button', { type: 'button', 'data-mode': m,
+  const tabs = api.modes.filter((m) => m !== 'room' || api.openRoom || store.config.rooms).map((m) => h('button', { type: 'button', 'data-mode': m,
     onclick: () => show(m) }, labels[m]));
 
   function show(next) {
@@ -44,6 +46,7 @@ export function newChatDialog({ store, onStart }) {
     unknown.node.hidden = true;
     contacts.node.hidden = mode !== 'person';
     members.node.hidden = mode !== 'make';
+    later.hidden = mode !== 'make' || !store.directory.writable;
     opens.hidden = mode !== 'room' || !api.openRoom;
     picture.node.hidden = mode !== 'make' || !store.config.files || !store.directory.writable;
     dialog.querySelector('.primary').textContent = { person: t('start'), join: t('join'), make: t('create'), room: t('join') }[mode];
@@ -75,7 +78,7 @@ export function newChatDialog({ store, onStart }) {
 
   const dialog = formDialog({ title: t('newChat'), verb: t('start'), submit },
     h('div', { class: 'tabs', role: 'group', 'aria-label': t('newChat') }, tabs),
-    picture.node, idLabel, id, opens, contacts.node, members.node, unknown.node);
+    picture.node, idLabel, id, opens, contacts.node, members.node, later, unknown.node);
   keepDrawn(store, dialog, () => { contacts.draw(); members.draw(); });
   show('person');
 }

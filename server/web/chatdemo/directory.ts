@@ -3,6 +3,7 @@ import { GROUP, PERSON, ROOM } from './api.js';
 import { batched } from './dom.js';
 import { momentText, t } from './i18n.js';
 import type { Chat, Member, Profile, Role, Store } from './model.js';
+import { site } from './site.js';
 
 const ASK_MS = 30_000;
 const MEMBERS_MAX = 1000; // for roles and mentions; a back-end's group can be far larger
@@ -36,14 +37,31 @@ export class Directory {
   blocked = new Set<string>();
   /** Whether the user may change profiles and roles. */
   readonly writable: boolean;
+  /** Whether the user may begin chats, and make and join groups. */
+  readonly startsChats: boolean;
+  private readonly usersChooseNames: boolean;
   private readonly profiles = new Map<string, Profile>();
   private readonly askedAt = new Map<string, number>();
   private readonly reading = new Map<Chat, Promise<void>>();
   private readonly changed: () => void = batched(() => this.store.emit('people', null));
 
   constructor(private readonly store: Store) {
-    const { self_service: selfService, client_api_port: port } = store.config;
-    this.writable = Boolean(selfService || !port) && !store.visitor;
+    const { self_service: selfService, client_api_port: port, start_chats: startChats = true } = store.config;
+    this.usersChooseNames = Boolean(selfService || !port);
+    this.writable = this.usersChooseNames && !store.visitor;
+    this.startsChats = Boolean(startChats);
+  }
+
+  /** Whether the person has a name that only the back-end can change. Any other name could be a disguise. */
+  hasFixedName(uid: string): boolean {
+    const { name, name_locked: isLocked } = this.profile(uid);
+    return Boolean(name) && (isLocked || !this.usersChooseNames);
+  }
+
+  /** Whether a control may lead to the direct chat with this person. */
+  mayOpen(uid: string): boolean {
+    const { store } = this;
+    return !site.staysInChat && !store.visitor && uid !== store.uid && (this.startsChats || store.conversations.has(`${PERSON}:${uid}`));
   }
 
   /** What is known now. Whatever the page draws is thereby kept current. */

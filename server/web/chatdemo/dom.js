@@ -31,9 +31,13 @@ export function modal(title, ...children) {
   return dialog;
 }
 
-// Unchanged text is left alone, so that it stays selected and is not read aloud again.
+// Unchanged text is left alone, so that it stays selected and is not read aloud again. Each text has its own direction.
 export function setText(el, text) {
-  if (el.textContent !== text) el.textContent = text;
+  if (el.textContent !== text) Object.assign(el, { textContent: text, dir: 'auto' });
+}
+
+export function isRightToLeft(el) {
+  return getComputedStyle(el).direction === 'rtl';
 }
 
 // Drawn as lines; those of ICONS are filled.
@@ -80,11 +84,15 @@ const ICONS = {
   search: 'M10 4a6 6 0 1 0 3.7 10.7l5 5 1.4-1.4-5-5A6 6 0 0 0 10 4zm0 2a4 4 0 1 1 0 8 4 4 0 0 1 0-8z',
 };
 
+// These point in the direction of writing.
+const MIRRORED = ['back', 'leave', 'reply', 'send', 'tab', 'thread'];
+
 export function icon(name) {
   const svg = document.createElementNS(SVG, 'svg');
   const path = document.createElementNS(SVG, 'path');
   svg.setAttribute('viewBox', '0 0 24 24');
   svg.setAttribute('class', OUTLINES[name] ? 'icon outline' : 'icon');
+  if (MIRRORED.includes(name)) svg.classList.add('mirrored');
   svg.setAttribute('aria-hidden', 'true');
   path.setAttribute('d', OUTLINES[name] ?? ICONS[name]);
   svg.append(path);
@@ -105,8 +113,31 @@ export function avatar(id, size, ...content) {
   return tint(h('span', { class: `avatar ${size}`, 'aria-hidden': 'true' }, ...content), id);
 }
 
-const LINK = /https?:\/\/[^\s<>"'`]+[^\s<>"'`.,;:!?)\]}，。；：！？）】]/g;
+// Punctuation of Chinese, Japanese and Arabic, and typographic quotes. An address in a sentence ends before them.
+export const ENDS_LINK = /[\u060c\u061b\u061f\u06d4«»\u2018-\u201f…\u3001-\u3003\u3008-\u3011\u3014-\u301f！（），：；？［］｛｜｝～｡-､]/g;
+const LINK = new RegExp(`https?://[^\\s<>"\`${ENDS_LINK.source.slice(1)}+`, 'gi');
 const LINK_PARTS_MAX = 1000; // they become the arguments of one call
+const OPENERS = { ')': '(', ']': '[', '}': '{' };
+
+// Leaves out what belongs to the sentence: punctuation at the end, and all from a bracket on that the address has not opened.
+function addressIn(word) {
+  const open = [];
+  let end = 0;
+  for (let i = 0; i < word.length; i++) {
+    if ('([{'.includes(word[i])) open.push(word[i]);
+    else if (OPENERS[word[i]] && open.pop() !== OPENERS[word[i]]) break;
+    else if (!".,;:!?'".includes(word[i])) end = i + 1;
+  }
+  return word.slice(0, end);
+}
+
+export function isLink(url) {
+  return typeof url === 'string' && /^(?:https?:\/\/|mailto:|tel:)\S/i.test(url);
+}
+
+export function outLink(href, props, ...children) {
+  return h('a', { href, target: '_blank', rel: 'noopener noreferrer', ...props }, ...children);
+}
 
 // Text with its web addresses as links; everything else stays text.
 export function linked(text) {
@@ -114,9 +145,11 @@ export function linked(text) {
   let at = 0;
   for (const found of text.matchAll(LINK)) {
     if (parts.length >= LINK_PARTS_MAX) break;
+    const address = addressIn(found[0]);
+    if (!isLink(address)) continue;
     if (found.index > at) parts.push(text.slice(at, found.index));
-    parts.push(h('a', { href: found[0], target: '_blank', rel: 'noopener noreferrer' }, found[0]));
-    at = found.index + found[0].length;
+    parts.push(outLink(address, { dir: 'ltr' }, address));
+    at = found.index + address.length;
   }
   parts.push(text.slice(at));
   return parts;

@@ -2,6 +2,7 @@
 import { PERSON, ROOM } from './api.js';
 import { avatar, h, icon, setText } from './dom.js';
 import { t } from './i18n.js';
+import { site } from './site.js';
 
 const DIRECTION_MARKS = /[\u202a-\u202e\u2066-\u2069]/g; // They would reorder the text after a name.
 
@@ -11,9 +12,9 @@ export function nameOf(store, id, type = PERSON) {
   return name.replace(DIRECTION_MARKS, '').trim() || id;
 }
 
-// Anybody can choose any name, so the uid goes with it.
+// The uid goes with a name that its user has chosen.
 export function handleOf(store, uid) {
-  return uid === store.robot || nameOf(store, uid) === uid ? '' : `@${uid}`;
+  return uid === store.robot || nameOf(store, uid) === uid || store.directory.hasFixedName(uid) ? '' : `@${uid}`;
 }
 
 export function initials(name) {
@@ -41,7 +42,8 @@ export function face(store, id, type, size = '') {
 export function membersText(store, { group, members, outside }) {
   const n = group?.member_count ?? members?.length;
   const online = members?.filter(({ uid }) => store.people.isOnline(uid)).length;
-  return outside || !n ? t('group') : t(n === 1 ? 'oneMember' : online > 1 ? 'membersOnline' : 'memberCount', { n, online });
+  if (outside || !n || site.hidden.includes('members')) return t('group');
+  return n === 1 ? t('oneMember') : t(online > 1 ? 'membersOnline' : 'memberCount', { n, online });
 }
 
 export function roomText({ room, left }) {
@@ -64,7 +66,8 @@ export function portrait(store, id, type) {
       setText(name, nameOf(store, id, type));
       const c = type !== PERSON && store.conversation(id, type);
       if (type === ROOM) setText(about, c.viewers && c.left === undefined ? t('viewerCount', { n: c.viewers }) : t('room'));
-      else setText(about, c ? membersText(store, c) : `@${id}`);
+      else if (c) setText(about, membersText(store, c));
+      else setText(about, store.directory.hasFixedName(id) ? '' : `@${id}`);
     },
   };
 }

@@ -32,6 +32,10 @@ export function numberText(n, options) {
   return n.toLocaleString(locale, options);
 }
 
+export function cappedText(n, max) {
+  return n > max ? `${numberText(max)}+` : numberText(n);
+}
+
 // Where two directions of writing meet, a value is isolated, so that it cannot reorder the sentence around it.
 function inserted(value, sentence) {
   if (typeof value === 'number') return numberText(value);

@@ -20,7 +20,7 @@ interface Preview {
 }
 
 function mayInvite(store: Store, c: Chat): boolean {
-  return store.directory.power(c) >= rank('admin') && !isMuted(c.group ?? {});
+  return store.directory.startsChats && store.directory.power(c) >= rank('admin') && !isMuted(c.group ?? {});
 }
 
 function newLinkDialog(store: Store, c: Chat): void {
@@ -36,7 +36,7 @@ function newLinkDialog(store: Store, c: Chat): void {
 
 function linkDialog(store: Store, c: Chat): void {
   const about = h('p', null);
-  const url: HTMLInputElement = h('input', { id: 'invite-url', readonly: true, 'aria-label': t('inviteLink'), onfocus: () => url.select() });
+  const url: HTMLInputElement = h('input', { id: 'invite-url', dir: 'ltr', readonly: true, 'aria-label': t('inviteLink'), onfocus: () => url.select() });
   const expiry = h('p', { class: 'hint' });
   const button = (id: string, onclick: () => void): HTMLElement => h('button', { class: 'quiet', type: 'button', id, onclick });
   const make = button('new-link', () => newLinkDialog(store, c));
@@ -71,7 +71,7 @@ export function joiningSection(store: Store, c: Chat): View {
     node,
     draw() {
       history.draw();
-      link.hidden = !mayInvite(store, c) && !c.group?.invite;
+      link.hidden = !mayInvite(store, c) && !(c.group?.invite && store.directory.startsChats);
       history.node.hidden = hint.hidden = store.directory.power(c) < rank('owner');
       node.hidden = link.hidden && hint.hidden;
     },
@@ -108,9 +108,10 @@ export function invitationView(store: Store, id: string, code: string, onOpen: O
     // An uploaded picture is for members only.
     const picture = /^https?:\/\//.test(profile.avatar) && h('img', { src: profile.avatar, alt: '', onerror: () => picture.remove() });
     error.before(h('h2', null, t('invited')),
-      h('div', { class: 'portrait' }, avatar(id, 'large', initials(name), picture), h('strong', { id: 'invite-name' }, name),
+      h('div', { class: 'portrait' }, avatar(id, 'large', initials(name), picture), h('strong', { id: 'invite-name', dir: 'auto' }, name),
         h('span', { class: 'soft' }, t(n === 1 ? 'oneMember' : 'memberCount', { n }))),
       h('p', { id: 'invite-about' }, asks ? t('askOwnerAbout', { name: fullName(store, owner) }) : t(history === 'all' ? 'historyAll' : 'historyJoined')));
+    button.hidden = asks && !store.directory.mayOpen(owner);
     error.after(button);
     button.focus();
   }

@@ -1,5 +1,7 @@
 // The message list as one tab stop. Up and Down move between messages, Left and Right between a message's controls,
 // and Enter opens its menu, or the thread that a line tells of.
+import { isRightToLeft } from './dom.js';
+
 const CONTROLS = 'a, button, audio, video';
 const ROW = '[data-key]';
 
@@ -44,7 +46,8 @@ export function listKeys(scroller: HTMLElement, list: HTMLElement, inView: () =>
       next?.scrollIntoView({ block: 'nearest' });
     } else if (right && row && !(target instanceof HTMLMediaElement)) { // In a player, those keys seek.
       const stops = [row, ...row.querySelectorAll<HTMLElement>(CONTROLS)].filter((el) => el.offsetParent && !el.matches(':disabled'));
-      stops[(stops.indexOf(target) + right + stops.length) % stops.length].focus();
+      const step = isRightToLeft(row) ? -right : right;
+      stops[(stops.indexOf(target) + step + stops.length) % stops.length].focus();
     } else if (event.key === 'Enter' && target === row) {
       row.querySelector<HTMLElement>('.actions:not([hidden]), .thread-line > button')?.click();
     } else {

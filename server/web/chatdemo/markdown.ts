@@ -2,8 +2,9 @@
 // text, no picture is loaded, only these tags and links survive, and a link shows where it leads.
 import DOMPurify from 'dompurify';
 import MarkdownIt from 'markdown-it';
+import { ENDS_LINK } from './dom.js';
 
-const LINK = /^(?:https?:\/\/|mailto:)/i;
+const LINK = /^(?:https?:\/\/|mailto:|tel:)/i;
 const TAGS = ['p', 'br', 'hr', 'h1', 'h2', 'h3', 'h4', 'h5', 'h6', 'blockquote', 'ul', 'ol', 'li', 'pre', 'code',
   'em', 'strong', 's', 'a', 'table', 'thead', 'tbody', 'tr', 'th', 'td'];
 const MESSAGE_MAX = 10_000; // A list draws many messages at once, so longer ones are not parsed.
@@ -16,6 +17,12 @@ function makeParser(without: string[]) {
   const parser = new MarkdownIt({ html: false, breaks: true, linkify: true }).disable(['image', ...without]);
   parser.validateLink = (url) => LINK.test(url);
   parser.linkify.set({ fuzzyLink: false }); // README.md is no address.
+  const { linkify } = parser;
+  const [test, match, matchAtStart] = [linkify.test.bind(linkify), linkify.match.bind(linkify), linkify.matchAtStart.bind(linkify)];
+  const spaced = (text: string): string => text.replace(ENDS_LINK, ' ');
+  linkify.test = (text) => test(spaced(text));
+  linkify.match = (text) => match(spaced(text)) ?? [];
+  linkify.matchAtStart = (text) => matchAtStart(spaced(text));
   return parser;
 }
 
@@ -53,7 +60,8 @@ function sanitized(html: string): DocumentFragment {
     Object.assign(link, { target: '_blank', rel: 'noopener noreferrer', title: link.href });
     const [label, place] = [link.textContent ?? '', link.host || link.pathname];
     const namesItself = label === place || `${label}/`.startsWith(`${link.protocol}//${place}/`);
-    if (!namesItself) link.dataset.place = place;
+    if (namesItself) link.dir = 'ltr';
+    else link.dataset.place = place;
   }
   return fragment;
 }

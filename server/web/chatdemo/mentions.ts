@@ -51,7 +51,7 @@ export function marked(store: Store, text: string, mention?: Mention): (string |
     const before = h('span', null, linked(text.slice(from, at)));
     from = end;
     return [before, h('bdi', { class: `mention ${uid === store.uid || uid === EVERYONE ? 'of-me' : ''}`,
-      title: uid !== EVERYONE && `@${uid}` }, text.slice(at, end))];
+      title: uid !== EVERYONE && !store.directory.hasFixedName(uid) && `@${uid}` }, text.slice(at, end))];
   }).concat(linked(text.slice(from)));
 }
 

@@ -2,8 +2,9 @@
 import { actionsMenu, reactionBar } from './actions.js';
 import { againButton, answerView, endingOf, reasoningView, stopButton } from './answer.js';
 import { GROUP, PERSON } from './api.js';
+import { cardButtons } from './cards.js';
 import { toolButton } from './controls.js';
-import { rank } from './directory.js';
+import { muteText, rank } from './directory.js';
 import { h, icon, setText, tint } from './dom.js';
 import { face, handleOf, nameOf } from './face.js';
 import { clockText, reasonText, t } from './i18n.js';
@@ -15,6 +16,7 @@ import { replyCount } from './replies.js';
 import { textOf } from './stream.js';
 
 const SIGNS = { sending: 'clock', sent: 'check', read: 'read', failed: 'alert' };
+const MUTED = 25;
 const UNWANTED = [4, 13]; // the reasons for a block and for a privacy setting
 
 function bodyOf(store, m) {
@@ -35,20 +37,22 @@ function stateOf(c, m) {
 }
 
 // A notice and a recalled message can have a thread too.
-function systemRow(store, m, text) {
-  const [words, replies] = [h('span'), replyCount(store, m)];
-  return { node: h('li', { class: 'system' }, words, replies.node), draw() { setText(words, text()); replies.draw(); } };
+function systemRow(store, c, m, text) {
+  const [words, replies, card] = [h('span'), replyCount(store, m), !m.recalled && cardButtons(c, m)];
+  return { node: h('li', { class: 'system' }, words, card?.node, replies.node), draw() { setText(words, text()); replies.draw(); } };
 }
 
 function senderLine(store, c, uid, onOpen) {
   const [name, handle, role] = ['sender', 'handle', 'role'].map((kind) => h('span', { class: kind }));
+  const node = tint(h('button', { class: 'from', type: 'button', onclick: () => onOpen(uid, PERSON) }, name, handle, role), uid);
   return {
-    node: tint(h('button', { class: 'from', type: 'button', title: `@${uid}`, disabled: store.visitor, onclick: () => onOpen(uid, PERSON) },
-      name, handle, role), uid),
+    node,
     draw() {
+      node.disabled = !store.directory.mayOpen(uid);
       const member = c.members?.find((one) => one.uid === uid);
       setText(name, nameOf(store, uid));
       setText(handle, handleOf(store, uid));
+      node.title = handle.textContent;
       setText(role, rank(member?.role) ? t(member.role) : '');
     },
   };
@@ -75,14 +79,15 @@ function failure(store, c, m) {
   const button = (call, action) => h('button', { class: 'link', type: 'button', onclick: () => store.connection[call](m) }, t(action));
   let why = reasonText(m.reason);
   if (c.type === PERSON && UNWANTED.includes(m.reason)) why = t('unwanted');
+  else if (m.reason === MUTED && muteText(c)) why = t('mutedHere');
   else if (!m.reason && (m.picture || m.attachment)) why = t('notUploaded');
   else if (!m.reason) why = t('captionAlone');
   return [t('notSent', { why }), ' · ', button('resend', 'sendAgain'), ' · ', button('discard', 'discard')];
 }
 
 export function messageRow(store, c, m, onOpen) {
-  if (m.recalled) return systemRow(store, m, () => t('recalled', { name: nameOf(store, m.from) }));
-  if (m.kind === 'system') return systemRow(store, m, () => textOf(m));
+  if (m.recalled) return systemRow(store, c, m, () => t('recalled', { name: nameOf(store, m.from) }));
+  if (m.kind === 'system') return systemRow(store, c, m, () => textOf(m));
   const mine = m.from === store.uid;
   const named = !mine && c.type !== PERSON;
   const state = h('span', { class: 'state', role: 'img' });
@@ -90,6 +95,7 @@ export function messageRow(store, c, m, onOpen) {
   const parts = [named && m.from && senderLine(store, c, m.from, onOpen),
     m.replySeq && quoteView(store, c, () => originalOf(store, c, m.replySeq)),
     ...m.stream ? [reasoningView(m), answerView(store, c, m)] : [textView(store, c, m)]].filter(Boolean);
+  const card = cardButtons(c, m);
   const buttons = m.stream ? [stopButton(store, c, m), againButton(store, c, m)] : [];
   const actions = toolButton('more', t('actions'), (e) => actionsMenu(e, store, c, m), { class: 'tool actions' });
   const oncontextmenu = (e) => {
@@ -101,9 +107,10 @@ export function messageRow(store, c, m, onOpen) {
   const replies = replyCount(store, m);
   const upload = mine && (m.picture || m.attachment) ? progressView(m) : null;
   const receipt = h('span', { class: 'receipt' });
-  const bubble = h('div', { class: `bubble ${textOf(m) === null && !m.attachment ? 'odd' : ''}`, oncontextmenu }, parts.map((part) => part.node),
-    h('span', { class: 'meta' }, receipt, m.version ? h('span', { class: 'edited' }, t('edited')) : null,
-      h('time', null, clockText(m.at)), mine ? state : null));
+  const bubble = h('div', { class: `bubble ${textOf(m) === null && !m.attachment ? 'odd' : ''}`, dir: 'auto', oncontextmenu },
+    parts.map((part) => part.node),
+    h('span', { class: 'meta' }, receipt, m.version ? h('span', { class: 'edited', dir: 'auto' }, t('edited')) : null,
+      h('time', { dir: 'auto' }, clockText(m.at)), mine ? state : null), card?.node);
   const why = h('p', { class: 'why' });
   const node = h('li', { class: `message ${mine ? 'mine' : 'theirs'}` },
     picture?.node, h('div', { class: 'stack' }, bubble, upload?.node, reactions.node, replies.node, why, buttons.map((button) => button.node)), actions);
@@ -111,8 +118,8 @@ export function messageRow(store, c, m, onOpen) {
 
   const tell = (now) => {
     state.replaceChildren(icon(SIGNS[now]));
-    state.setAttribute('aria-label', t(now));
-    state.title = t(now);
+    state.title = now === 'failed' ? t('someNotSent') : t(now);
+    state.setAttribute('aria-label', state.title);
     if (mine) why.replaceChildren(...(now === 'failed' ? failure(store, c, m) : []));
   };
   return {
@@ -131,8 +138,9 @@ export function messageRow(store, c, m, onOpen) {
       receipt.title = readers.map((uid) => nameOf(store, uid)).join(', ');
       setText(receipt, readers.length ? t('readBy', { n: readers.length }) : '');
       const now = stateOf(c, m);
-      if (drawn === now) return;
-      drawn = now;
+      const shown = now === 'failed' ? `${now} ${m.reason} ${muteText(c)}` : now; // The page may learn of a mute after the refusal.
+      if (drawn === shown) return;
+      drawn = shown;
       node.dataset.state = now;
       tell(now);
     },

@@ -7,6 +7,7 @@ export interface Profile {
   name: string;
   avatar: string;
   logo: string;
+  name_locked?: boolean;
 }
 
 export interface Member {
@@ -24,6 +25,8 @@ export interface Group {
   member_count: number;
   who_adds: 'all' | 'admins';
   who_sends: 'all' | 'admins';
+  /** A link that the back-end has set. */
+  url?: string;
   history?: 'all' | 'joined';
   invite?: { code: string; expires_at: number; approval: boolean };
 }
@@ -56,6 +59,13 @@ export interface Attachment {
   player?: string;
 }
 
+/** It has either `url` or `action`. */
+export interface Button {
+  label: string;
+  url?: string;
+  action?: string;
+}
+
 export interface Stream {
   text: string;
   reasoning: string;
@@ -67,6 +77,7 @@ export interface Stream {
 
 export interface Message {
   key: string;
+  id: string;
   seq: number;
   from: string;
   channelId: string;
@@ -85,6 +96,7 @@ export interface Message {
   reactions: { emoji: string; count: number; mine?: boolean }[];
   picture?: Picture;
   attachment?: Attachment;
+  buttons?: Button[];
   /** The picture or file itself, if it was chosen on this device. */
   local?: Blob;
   /** From 0 to 1, while this tab uploads it. */

@@ -10,7 +10,7 @@ import type { Chat, OpenChat, Role, Store, View } from './model.js';
 import { profileDialog } from './profile.js';
 import { moderation } from './room.js';
 import { roster } from './roster.js';
-import { blockChoice } from './safety.js';
+import { blockChoice, blockedDialog } from './safety.js';
 import { site } from './site.js';
 
 function section(title: string, ...views: View[]): View {
@@ -26,6 +26,12 @@ function forRole(store: Store, c: Chat, role: Role, { node, draw }: { node: HTML
       draw?.();
     },
   };
+}
+
+/** A blocked person's messages are hidden, so this is where a block is undone. */
+function blockedSection(store: Store): View {
+  const node = h('section', null, choiceButton({ id: 'blocked-people', icon: 'block', text: t('blockedPeople'), action: () => blockedDialog(store) }));
+  return { node, draw: () => { node.hidden = !store.directory.blocked.size; } };
 }
 
 function groupSections(store: Store, c: Chat, onOpen: OpenChat): View[] {
@@ -44,14 +50,16 @@ function groupSections(store: Store, c: Chat, onOpen: OpenChat): View[] {
     forRole(store, c, 'admin', section(t('membersMay'),
       permission('who_sends', 'send', t('sendMessages')), permission('who_adds', 'group', t('addPeople')))),
     joiningSection(store, c),
-    roster(store, c, onOpen),
+    ...site.hidden.includes('members') ? [] : [roster(store, c, onOpen)],
+    blockedSection(store),
     forRole(store, c, 'member', section('', exit('member', 'leave', 'leave'), exit('owner', 'disband', 'trash'))),
   ];
 }
 
 function roomSections(store: Store, c: Chat): View[] {
   const link = h('section', null, otherTab({ room: c.id }, icon('tab'), t('roomLink')));
-  return [forRole(store, c, 'admin', section(t('moderation'), ...moderation(store, c))), ...site.isDemo ? [{ node: link, draw: () => undefined }] : []];
+  return [forRole(store, c, 'admin', section(t('moderation'), ...moderation(store, c))), blockedSection(store),
+    ...site.isDemo ? [{ node: link, draw: () => undefined }] : []];
 }
 
 function blockSection(store: Store, uid: string): View {

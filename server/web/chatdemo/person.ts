@@ -1,8 +1,8 @@
-// People in lists. Anybody can choose any name, so the uid always stands beside it.
+// People in lists. The uid stands beside a name that its user has chosen.
 import { PERSON } from './api.js';
 import { option } from './controls.js';
 import { h, icon, place, setText } from './dom.js';
-import { face, nameOf } from './face.js';
+import { face, handleOf, nameOf } from './face.js';
 import { t } from './i18n.js';
 import type { Store, View } from './model.js';
 
@@ -11,13 +11,14 @@ const SEPARATOR = /[\s,，;；]+/;
 
 export function personRow(store: Store, uid: string, props: object, ...after: unknown[]): View {
   const picture = face(store, uid, PERSON);
-  const name = h('span', { class: 'name' });
+  const [name, handle] = [h('span', { class: 'name' }), h('span', { class: 'handle' })];
   return {
     node: h('onclick' in props ? 'button' : 'div', { type: 'button', class: 'chat-row person', 'data-uid': uid, ...props },
-      picture.node, h('span', { class: 'chat-text' }, name, h('span', { class: 'handle' }, `@${uid}`)), ...after),
+      picture.node, h('span', { class: 'chat-text' }, name, handle), ...after),
     draw() {
       picture.draw();
       setText(name, nameOf(store, uid));
+      setText(handle, store.directory.hasFixedName(uid) ? '' : `@${uid}`);
     },
   };
 }
@@ -120,8 +121,8 @@ export function picker(store: Store, present: string[]): View & { uids(): string
 
 /** For sentences in which it matters who is meant. */
 export function fullName(store: Store, uid: string): string {
-  const name = nameOf(store, uid);
-  return name === uid ? uid : `${name} (@${uid})`;
+  const [name, handle] = [nameOf(store, uid), handleOf(store, uid)];
+  return handle ? `${name} (${handle})` : name;
 }
 
 export function tellSkipped(store: Store, skipped: string[] = []): void {

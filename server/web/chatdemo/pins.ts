@@ -57,7 +57,7 @@ export function pinnedBar(store: Store, c: Chat): View & { stop(): void } {
   const [title, text] = [h('strong', null), h('span', { class: 'digest' })];
   const node = h('button', { class: 'pinned-bar', type: 'button', id: 'pinned-bar', hidden: true, onclick: () => pinsDialog(store, c) },
     icon('pinned'), h('span', null, title, text));
-  const timeline = store.connection.timeline(c, { view: 'pinned' }, (messages: Message[], view: Chat['view']) => {
+  const timeline = store.connection.timeline(c, { view: 'pinned', hideBlocked: store.hidesBlocked(c) }, (messages: Message[], view: Chat['view']) => {
     if (view.hasOlder && !view.loading && !view.error) void timeline.older(); // Very long messages fill a page early.
     if (!messages.length && !c.pins.length) return;
     c.pins = messages;

@@ -56,7 +56,8 @@ export async function profileDialog(store: Store, group?: Chat): Promise<void> {
   await store.directory.ask(id, type);
   const before: Profile = store.directory.profile(id, type);
   const picture = store.config.files ? pictureUpload(id, before.logo) : undefined;
-  const name = h('input', { id: 'profile-name', maxlength: 100, autocomplete: 'off', autofocus: true, value: before.name });
+  const name = h('input', { id: 'profile-name', maxlength: 100, autocomplete: 'off', autofocus: true, value: before.name,
+    dir: 'auto', readonly: before.name_locked });
   const submit = async (): Promise<void> => {
     const changes = { name: name.value.trim() === before.name ? undefined : name.value.trim(), avatar: await picture?.value() };
     if (group && changes.name === '') throw new Error(t('idMissing'));
@@ -65,5 +66,5 @@ export async function profileDialog(store: Store, group?: Chat): Promise<void> {
   const [title, label] = type === ROOM ? ['editRoom', 'roomId'] : group ? ['editGroup', 'groupId'] : ['editProfile', 'displayName'];
   formDialog({ title: t(title), verb: t('save'), submit },
     picture?.node ?? null, h('label', { for: name.id }, t(label)), name,
-    !group && h('p', { class: 'hint' }, t('nameAbout', { uid: id })));
+    before.name_locked ? h('p', { class: 'hint' }, t('nameLocked')) : !group && h('p', { class: 'hint' }, t('nameAbout', { uid: id })));
 }

@@ -19,7 +19,9 @@ export function summary(m: Message): string {
 
 export function originalOf(store: Store, c: Chat, seq: number): Message | null | undefined {
   const loaded = c.messages.find((m) => m.seq === seq);
-  if (loaded || c.quoted.has(seq)) return loaded ?? c.quoted.get(seq);
+  const known = loaded ?? c.quoted.get(seq);
+  if (known && store.hides(c, known.from)) return null;
+  if (loaded || c.quoted.has(seq)) return known;
   c.quoted.set(seq, undefined);
   store.connection.original(c, seq).catch(() => null).then((original: Message | null) => {
     if (c.quoted.has(seq) && c.quoted.get(seq) === undefined) c.quoted.set(seq, original);

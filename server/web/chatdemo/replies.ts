@@ -3,7 +3,7 @@ import { composer } from './composer.js';
 import { toolButton } from './controls.js';
 import { h, icon, setText } from './dom.js';
 import { nameOf } from './face.js';
-import { t } from './i18n.js';
+import { numberText, t } from './i18n.js';
 import { Log } from './log.js';
 import type { Chat, Message, OpenChat, Store, View } from './model.js';
 import { originalOf, summary } from './quote.js';
@@ -36,7 +36,7 @@ export function replyCount(store: Store, m: Message): View {
       const n = m.thread?.count ?? 0;
       node.hidden = !n;
       if (n && !node.firstChild) node.append(icon('thread'), text, mark); // Most messages never need them.
-      setText(text, n ? t(n === 1 ? 'oneReply' : 'replyCount', { n: n < COUNT_MAX ? n : `${n}+` }) : '');
+      setText(text, n ? t(n === 1 ? 'oneReply' : 'replyCount', { n: n < COUNT_MAX ? n : `${numberText(n)}+` }) : '');
       mark.hidden = !n || !store.open || !hasUnseenReplies(store.open, m.seq);
       setText(mark, mark.hidden ? '' : t('newReplies'));
     },

@@ -7,13 +7,12 @@ import { t } from './i18n.js';
 import type { Chat, Store, View } from './model.js';
 import { fullName } from './person.js';
 import { bansDialog, muteDialog, mutesDialog } from './roster.js';
-import { blockChoice } from './safety.js';
 
 const SLOW_SECONDS = [0, 5, 30, 60, 300];
 const NOTICE_MAX = 300;
 
 export function noticeView(c: Chat): View {
-  const text = h('p', { id: 'notice', tabindex: 0 });
+  const text = h('p', { id: 'notice', dir: 'auto', tabindex: 0 });
   const node = h('div', { class: 'notice', role: 'status', 'aria-label': t('notice') }, icon('pinned'), text);
   return {
     node,
@@ -26,7 +25,7 @@ export function noticeView(c: Chat): View {
 }
 
 function noticeDialog(store: Store, c: Chat): void {
-  const field = h('textarea', { id: 'notice-text', rows: 3, maxlength: NOTICE_MAX, value: c.room?.extra, 'aria-label': t('notice') });
+  const field = h('textarea', { id: 'notice-text', dir: 'auto', rows: 3, maxlength: NOTICE_MAX, value: c.room?.extra, 'aria-label': t('notice') });
   formDialog({ title: t('notice'), verb: t('save'), submit: () => store.connection.setProfile({ extra: field.value.trim() }, c) },
     field, h('p', { class: 'hint' }, t('noticeAbout')));
 }
@@ -61,7 +60,6 @@ export function senderChoices(store: Store, c: Chat, uid: string): (Choice | fal
   const admin = store.directory.power(c) >= rank('admin');
   const ban = (): Promise<void> => store.connection.group('remove', c, [uid], { ban: true });
   return [
-    blockChoice(store, uid),
     admin && { id: 'mute-member', icon: 'muted', text: t('muteMember'), action: () => muteDialog(store, c, uid) },
     admin && { id: 'ban-viewer', icon: 'leave', text: t('banViewer'), danger: true,
       action: () => confirmDialog(t('banViewer'), t('banViewerAbout', { name: fullName(store, uid) }), ban) },

@@ -105,14 +105,16 @@ function memberRow(store: Store, c: Chat, uid: string, onOpen: OpenChat): View {
   const role = h('span', { class: 'role' });
   const muted = h('span', { class: 'flag silenced', role: 'img', 'aria-label': t('silenced'), title: t('silenced') }, icon('muted'));
   const write = (): void => onOpen(uid, PERSON);
-  const row = personRow(store, uid, { disabled: own, onclick: write }, muted, role);
+  const row = personRow(store, uid, { onclick: write }, muted, role);
   const more = toolButton('more', t('memberActions'), (event) => menu(store, event, fullName(store, uid),
-    () => [{ id: 'write', icon: 'send', text: t('writeTo'), action: write }, ...choices(store, c, member())]), { disabled: own });
+    () => [store.directory.mayOpen(uid) && { id: 'write', icon: 'send', text: t('writeTo'), action: write }, ...choices(store, c, member())]),
+  { disabled: own });
   return {
     node: h('li', { class: 'row' }, row.node, store.directory.writable && more),
     draw() {
       const now = member();
       row.draw();
+      row.node.toggleAttribute('disabled', !store.directory.mayOpen(uid));
       setText(role, rank(now.role) ? t(now.role) : '');
       muted.hidden = !isMuted(now);
     },
@@ -136,7 +138,7 @@ export function roster(store: Store, c: Chat, onOpen: OpenChat): View {
     search.hidden = uids.length < SEARCH_FROM && !search.value;
     more.hidden = found.length <= shown;
     bans.hidden = !store.config.bans || store.directory.power(c) < rank('admin');
-    add.hidden = !c.group || isMuted(c.group) || store.directory.power(c) < rank(c.group.who_adds === 'all' ? 'member' : 'admin');
+    add.hidden = !store.directory.startsChats || !c.group || isMuted(c.group) || store.directory.power(c) < rank(c.group.who_adds === 'all' ? 'member' : 'admin');
   }
   return { node, draw };
 }

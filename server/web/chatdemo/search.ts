@@ -7,6 +7,14 @@ import { unformatted } from './formatting.js';
 import type { Message, OpenChat, Store } from './model.js';
 import { textOf } from './stream.js';
 
+const PATIENCE_MS = 15_000; // The server gives up after 8 seconds.
+
+interface Found {
+  messages: Message[];
+  total: number;
+  partial: boolean;
+}
+
 function highlighted(text: string, query: string): (string | HTMLElement)[] {
   const words = query.split(/\s+/).map((word) => word.replace(/[\\^$.*+?()[\]{}|]/g, '\\$&'));
   return text.split(new RegExp(`(${words.join('|')})`, 'i'))
@@ -16,9 +24,10 @@ function highlighted(text: string, query: string): (string | HTMLElement)[] {
 function hitRow(store: Store, m: Message, query: string, onclick: () => void): HTMLElement {
   return h('li', null, h('button', { class: 'chat-row hit', type: 'button', onclick },
     h('span', { class: 'chat-text' },
-      h('span', { class: 'row' }, h('span', { class: 'name' }, nameOf(store, m.channelId, m.channelType)),
+      h('span', { class: 'row' }, h('span', { class: 'name', dir: 'auto' }, nameOf(store, m.channelId, m.channelType)),
         h('time', { class: 'soft small' }, agoText(m.at))),
-      h('span', { class: 'hit-text' }, `${nameOf(store, m.from)}: `, highlighted(unformatted(textOf(m) ?? '', m.imported), query)))));
+      h('span', { class: 'hit-text', dir: 'auto' }, h('bdi', null, nameOf(store, m.from)), ': ',
+        highlighted(unformatted(textOf(m) ?? '', m.imported), query)))));
 }
 
 export function searchDialog({ store, query, onOpen }: { store: Store; query: string; onOpen: OpenChat }): void {
@@ -27,22 +36,42 @@ export function searchDialog({ store, query, onOpen }: { store: Store; query: st
   const more = h('button', { class: 'quiet', type: 'button', onclick: load }, t('moreResults'));
   const dialog = modal(t('searchMessages', { query }), status, list, h('div', { class: 'row end' }, more,
     h('button', { class: 'quiet', type: 'button', onclick: () => dialog.close() }, t('close'))));
-  let page = 1;
+  let [page, read, hidden] = [1, 0, 0];
 
   function open(m: Message): void {
     dialog.close();
     store.find(m, onOpen);
   }
 
+  // The adapter would go on trying for minutes.
+  function whileOnline<T>(request: () => Promise<T>): Promise<T> {
+    return new Promise((resolve, reject) => {
+      const check = (): void => { if (store.link.state === 'waiting' || !navigator.onLine) reject(new Error(t('noNetwork'))); };
+      const timer = setTimeout(reject, PATIENCE_MS, new Error(t('unavailable')));
+      store.addEventListener('link', check);
+      check();
+      request().then(resolve, reject).finally(() => {
+        clearTimeout(timer);
+        store.removeEventListener('link', check);
+      });
+    });
+  }
+
   async function load(): Promise<void> {
     more.hidden = true;
+    status.textContent = t('searching');
     try {
-      const { messages, total, partial } = await store.connection.search(query, page++);
-      list.append(...messages.map((m: Message) => hitRow(store, m, query, () => open(m))));
-      status.textContent = t(partial ? 'foundSoFar' : 'found', { n: total });
-      more.hidden = messages.length === 0 || list.children.length >= total;
+      const { messages, total, partial } = await whileOnline<Found>(() => store.connection.search(query, page));
+      const shown = messages.filter((m) => !store.hides({ type: m.channelType }, m.from));
+      [page, read, hidden] = [page + 1, read + messages.length, hidden + messages.length - shown.length];
+      list.append(...shown.map((m) => hitRow(store, m, query, () => open(m))));
+      status.textContent = t(partial ? 'foundSoFar' : 'found', { n: total - hidden });
+      more.textContent = t('moreResults');
+      more.hidden = messages.length === 0 || read >= total;
     } catch (error) {
       status.textContent = errorText(error);
+      more.textContent = t('retry');
+      more.hidden = false;
     }
   }
   load();

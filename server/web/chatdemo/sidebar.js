@@ -3,7 +3,7 @@ import { accountDialog } from './account.js';
 import { GROUP, PERSON, ROOM } from './api.js';
 import { toolButton } from './controls.js';
 import { batched, h, icon, place, setText } from './dom.js';
-import { agoText, t } from './i18n.js';
+import { agoText, cappedText, t } from './i18n.js';
 import { newChatDialog } from './dialog.js';
 import { face, handleOf, nameOf, otherTab, typingText } from './face.js';
 import { linkLine } from './link.js';
@@ -16,6 +16,7 @@ function digest(store, c) {
   const m = c.last;
   if (c.failed) return t('someNotSent');
   if (c.type === ROOM) return t('room');
+  if (c.type === PERSON && store.directory.blocked.has(c.id)) return t('youBlocked');
   if (!m) return c.id === store.robot ? t('robotDigest') : t(c.outside ? 'notMember' : 'noMessages');
   if (m.recalled) return t('recalled', { name: nameOf(store, m.from) });
   const text = summary(m);
@@ -49,7 +50,7 @@ function rowOf(store, c, onOpen) {
       last.classList.toggle('typing', c.typing.length > 0);
       last.classList.toggle('failed', Boolean(c.failed));
       mention.hidden = !c.mention;
-      badge.textContent = c.unread > 99 ? '99+' : String(c.unread || '');
+      badge.textContent = c.unread ? cappedText(c.unread, 99) : '';
       badge.setAttribute('aria-label', c.unread ? t('unreadCount', { n: c.unread }) : '');
       muted.hidden = !c.mute;
       pinned.hidden = !c.top;
@@ -74,6 +75,9 @@ export function sidebar({ store, onOpen, onSignOut, onRedraw }) {
     } });
   const inMessages = h('button', { class: 'quiet', type: 'button', id: 'search-messages',
     onclick: () => searchDialog({ store, query: search.value.trim(), onOpen }) });
+  const tools = [!site.hidden.includes('search') && h('span', { class: 'search' }, icon('search'), search),
+    store.directory.startsChats && !site.hidden.includes('new-chat')
+      && toolButton('plus', t('newChat'), () => newChatDialog({ store, onStart: onOpen }), { class: 'round', id: 'new-chat' })];
   const link = linkLine(store, onSignOut, 'waitingShort');
   const [myFace, myName] = [face(store, store.uid, PERSON, 'own'), h('strong', { id: 'me' })];
 
@@ -81,7 +85,7 @@ export function sidebar({ store, onOpen, onSignOut, onRedraw }) {
     myFace.draw();
     setText(myName, nameOf(store, store.uid));
     const wanted = search.value.trim().toLowerCase();
-    inMessages.hidden = !wanted;
+    inMessages.hidden = !wanted || !store.config.search;
     inMessages.textContent = t('searchMessages', { query: search.value.trim() });
     const shown = [...store.conversations.values()]
       .filter((c) => `${c.id} ${nameOf(store, c.id, c.type)}`.toLowerCase().includes(wanted))
@@ -104,14 +108,10 @@ export function sidebar({ store, onOpen, onSignOut, onRedraw }) {
   const node = h('aside', { class: 'sidebar' },
     h('header', { class: 'me' }, myFace.node,
       h('div', { class: 'me-text' }, myName, link.line),
-      store.directory.writable && toolButton('sliders', t('settings'), () => accountDialog(store), { id: 'account' }),
+      store.directory.writable && !site.hidden.includes('settings') && toolButton('sliders', t('settings'), () => accountDialog(store), { id: 'account' }),
       site.isDemo && h('button', { class: 'tool', type: 'button', id: 'sign-out', 'aria-label': t('signOut'),
         title: t('signOut'), onclick: onSignOut }, icon('leave'))),
-    h('div', { class: 'row tools' },
-      h('span', { class: 'search' }, icon('search'), search),
-      h('button', { class: 'round', type: 'button', id: 'new-chat', 'aria-label': t('newChat'),
-        title: t('newChat'),
-        onclick: () => newChatDialog({ store, onStart: onOpen }) }, icon('plus'))),
+    h('div', { class: 'row tools' }, tools),
     h('nav', { class: 'chat-nav', 'aria-label': t('chats') }, inMessages, list, note),
     site.isDemo && h('footer', { class: 'row foot' },
       h('div', { class: 'invite' }, otherTab({ with: store.uid }, icon('tab'), t('somebodyElse'))), toolButtons(onRedraw)));

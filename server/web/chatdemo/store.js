@@ -3,7 +3,7 @@
 // 'reply', 'thread', 'notice' and 'problem'.
 import { Link } from './adapter.js';
 import { errorText, GROUP, PERSON, robotUid, ROOM } from './api.js';
-import { Directory } from './directory.js';
+import { Directory, muteText } from './directory.js';
 import { Drafts } from './drafts.js';
 import { formatting } from './formatting.js';
 import { t } from './i18n.js';
@@ -13,6 +13,7 @@ import { Updates } from './updates.js';
 
 const TIMELINES_MAX = 5; // The chats that were open last stay loaded.
 const REFRESH_MS = 30000;
+const REFUSED_TO_MUTED = ['channel_not_accessible', 'forbidden'];
 const NAME_AGE_MS = 3000; // of somebody who has just written to the user
 
 export const keyOf = (id, type) => `${type}:${id}`;
@@ -39,7 +40,7 @@ export class Store extends EventTarget {
     this.ready = false;
     this.unread = 0; // in all chats that are not muted
     if (room) this.conversation(room, ROOM);
-    this.connection = new Link({ url: api.base, fetch: api.fetch, uid, token, visitor, cache }, {
+    this.connection = new Link({ url: api.base, fetch: api.fetch, uid, token, visitor, cache, hideBlocked: !visitor }, {
       onState: (s) => this.linkChanged(s),
       onSynced: () => this.attempt(this.greet()),
       onConversation: (row) => this.listed(row),
@@ -54,7 +55,7 @@ export class Store extends EventTarget {
       onRoom: ({ id, type }, reason) => this.live.changed(this.conversation(id, type), reason),
       onTyping: ({ id, type }, uids) => {
         const c = this.conversations.get(keyOf(id, type));
-        if (c) c.typing = uids;
+        if (c) c.typing = uids.filter((one) => !this.hides(c, one));
         this.emit('list');
       },
       onProblem: (e) => e.temporary || e.code === 'not_configured' || this.problem(e.code ? e : t('wentWrong')),
@@ -91,7 +92,8 @@ export class Store extends EventTarget {
 
   problem(error) {
     if (error?.code === 'unauthorized') this.connection.refused(error);
-    if (!this.connection.ended) this.emit('problem', errorText(error));
+    const mute = REFUSED_TO_MUTED.includes(error?.code) && this.open && muteText(this.open);
+    if (!this.connection.ended) this.emit('problem', mute || errorText(error));
   }
 
   attempt(promise) {
@@ -152,9 +154,19 @@ export class Store extends EventTarget {
       if (failing.has(c) === Boolean(c.failed)) continue;
       c.failed = failing.has(c);
       if (c.type === GROUP) c.removed ??= true;
+      if (c.failed && c === this.open) this.directory.refresh(c); // That tells of a mute whose hint was lost.
       if (c.removed && !c.failed && c !== this.open) this.conversations.delete(c.key);
       this.emit('list');
     }
+  }
+
+  // A direct chat keeps what a blocked person wrote before, which the user may want to report.
+  hidesBlocked({ type }) {
+    return type !== PERSON && !this.visitor;
+  }
+
+  hides(c, uid) {
+    return this.hidesBlocked(c) && this.directory.blocked.has(uid);
   }
 
   groupRead(c) {
@@ -183,7 +195,7 @@ export class Store extends EventTarget {
   }
 
   load(c, options) {
-    c.timeline = this.connection.timeline(c, options, (messages, view) => {
+    c.timeline = this.connection.timeline(c, { ...options, hideBlocked: this.hidesBlocked(c) }, (messages, view) => {
       Object.assign(c, { messages, view });
       for (const seq of c.quoted.keys()) {
         if (seq !== c.rootSeq && !messages.some((m) => m.replySeq === seq || m.rootSeq === seq)) c.quoted.delete(seq);

@@ -1,4 +1,4 @@
-// The page's words in Chinese. Every language has the same keys.
+// The page's words in Chinese, translated by models. Every language has the same keys.
 
 export const TEXTS = {
   connecting: '连接中…', online: '已连接', waiting: '连接已断开，{s} 秒后重试', waitingShort: '{s} 秒后重试',

@@ -2,7 +2,7 @@
 import { GROUP, PERSON, ROOM } from './api.js';
 import { composer } from './composer.js';
 import { toolButton } from './controls.js';
-import { batched, h, icon, setText } from './dom.js';
+import { batched, h, icon, isLink, outLink, setText } from './dom.js';
 import { face, handleOf, infoTitle, membersText, nameOf, otherTab, roomText, typingText } from './face.js';
 import { t } from './i18n.js';
 import { linkLine } from './link.js';
@@ -29,13 +29,17 @@ function heading({ store, c, onBack, onInfo, onSignOut }) {
   const [name, handle] = [h('strong', { id: 'thread-name' }), h('span', { class: 'handle' })];
   const about = h('button', { class: 'status soft', type: 'button', id: c.type === GROUP ? 'members' : 'presence',
     title: infoTitle(c), onclick: onInfo });
+  const page = outLink('', { class: 'group-link', id: 'group-link', title: t('groupLink') }, icon('tab'), h('span', null, t('groupLink')));
+  const tool = c.type === ROOM ? toolButton('sliders', t('roomInfo'), onInfo, { id: 'room-info' }) : settingsButton(store, c, onInfo);
   return {
     node: h('header', { class: 'thread-head' }, !store.visitor && onBack && toolButton('back', t('back'), onBack, { class: 'tool back' }),
       h('div', { class: 'row subject' }, picture.node,
         h('div', { class: 'thread-text' }, h('div', { class: 'row' }, name, handle), h('div', { class: 'about' }, about, link.line))),
-      c.type === ROOM ? toolButton('sliders', t('roomInfo'), onInfo, { id: 'room-info' }) : settingsButton(store, c, onInfo)),
+      page, !site.hidden.includes('settings') && tool),
     draw() {
       picture.draw();
+      page.hidden = !isLink(c.group?.url);
+      if (!page.hidden) page.href = c.group.url;
       link.line.hidden = store.link.state === 'online';
       about.hidden = !link.line.hidden;
       setText(name, nameOf(store, c.id, c.type));

@@ -1,4 +1,5 @@
 // A message outside the list, with its sender and all of its content: a pin, or the root of a thread.
+import { cardButtons } from './cards.js';
 import { h, setText, tint } from './dom.js';
 import { handleOf, nameOf } from './face.js';
 import { momentText, t } from './i18n.js';
@@ -9,7 +10,7 @@ import { textOf } from './stream.js';
 /** `current` gives undefined while the message loads, and null if it is gone. */
 export function wholeMessage(store: Store, c: Chat, current: () => Message | null | undefined): View {
   const [name, handle, time] = [h('span', { class: 'sender' }), h('span', { class: 'handle' }), h('time', { class: 'soft small' })];
-  const body: HTMLElement = h('div', null);
+  const body: HTMLElement = h('div', { dir: 'auto' });
   let drawn: unknown;
   let text: View | undefined;
   return {
@@ -22,7 +23,7 @@ export function wholeMessage(store: Store, c: Chat, current: () => Message | nul
       if (state !== drawn) {
         text?.stop?.();
         text = note ? undefined : textView(store, c, m);
-        body.replaceChildren(text?.node ?? h('span', { class: 'soft' }, note));
+        body.replaceChildren(text?.node ?? h('span', { class: 'soft' }, note), (m && !note && cardButtons(c, m)?.node) || '');
       }
       drawn = state;
       text?.draw();

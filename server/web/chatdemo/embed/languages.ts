@@ -7,6 +7,11 @@ import japaneseEmoji from 'emoji-picker-element-data/ja/emojibase-native/data.js
 type Texts = Record<string, string>;
 
 const FILES: Record<string, () => Promise<{ TEXTS: Texts }>> = {
+  ar: () => import('../texts.ar.js'),
+  de: () => import('../texts.de.js'),
+  es: () => import('../texts.es.js'),
+  fr: () => import('../texts.fr.js'),
+  ja: () => import('../texts.ja.js'),
   zh: () => import('../texts.zh.js'),
 };
 const loaded = new Map<string, Texts>();

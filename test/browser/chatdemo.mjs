@@ -444,7 +444,7 @@ export const chatdemo = {
     await server.post('/user/token', { uid: 'bob', token: 'another', device_flag: 1, device_level: 0 });
     await bob.reload();
     await bob.waitForSelector('.link-line[data-state="failed"]');
-    assert.match(await bob.textContent('.link-text'), /wrong token/);
+    assert.match(await bob.textContent('.link-text'), /sign-in was not accepted/);
     await bob.click('.link-line button');
     await signIn(bob, 'bob');
   },

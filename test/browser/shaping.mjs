@@ -131,15 +131,16 @@ const tests = {
       await host.node.post('/group/member', { channel_id: 'strict', channel_type: 2, member: 'eva', mute_until: -1 });
       await eventually(() => all(chat, '#locked'), [TEXTS.youMuted]);
       await chat.fill('#search', 'arrived');
-      await context.setOffline(true);
-      try {
-        host.cutSockets();
-        await chat.press('#search', 'Enter');
-        await eventually(() => chat.textContent('#search-status'), TEXTS.noNetwork);
-      } finally {
-        host.refusesSockets = false;
-        await context.setOffline(false);
-      }
+      await page.route('**/usersearch', (route) => route.abort());
+      await chat.press('#search', 'Enter');
+      host.cutSockets();
+      await eventually(() => chat.textContent('#search-status'), TEXTS.noNetwork);
+      await page.unrouteAll();
+      host.refusesSockets = false;
+      await eventually(() => host.connections('eva'), 1);
+      await chat.waitForSelector('.me [data-state="online"]');
+      await chat.getByRole('dialog').getByRole('button', { name: NOTES.en.retry }).click();
+      await eventually(async () => (await all(chat, '.hit-text')).length, 1);
     });
     await open(element('eva', 'user="a" group="b"'), async (page, chat) => {
       await eventually(async () => (await heard(page, 'error')).map(({ code }) => code), ['chat_refused']);
@@ -249,7 +250,7 @@ const tests = {
       await eventually(actions, [{ action: 'pay:2', chat: 'group:order2', messageId }]);
       await host.node.post('/group/settings', { channel_id: 'order2', channel_type: 2, url: '' });
       await chat.waitForSelector('#group-link', { state: 'hidden' });
-      await host.node.post('/message/revoke', { channel_id: 'order2', channel_type: 2, message_id: messageId });
+      await host.node.post('/message/revoke', { login_uid: 'shop', channel_id: 'order2', channel_type: 2, message_id: messageId });
       await chat.waitForSelector('.card-button', { state: 'detached' });
     });
   },

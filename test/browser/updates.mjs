@@ -231,8 +231,8 @@ export const updates = {
       await eventually(() => all(ben, '.edited, .system'), ['已编辑', 'ann 的一条消息已撤回']);
     }),
 
-  search_that_is_off_is_explained: (world) => withTabs(world, {}, async ({ ann }) => {
-    await search(ann, 'anything');
-    await eventually(() => ann.textContent('#search-status'), TEXTS.en.notOffered);
+  search_that_is_off_is_not_offered: (world) => withTabs(world, {}, async ({ ann }) => {
+    await ann.fill('#search', 'anything');
+    await eventually(() => ann.innerText('.chat-nav'), TEXTS.en.noMatch);
   }),
 };

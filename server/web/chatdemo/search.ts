@@ -7,7 +7,7 @@ import { unformatted } from './formatting.js';
 import type { Message, OpenChat, Store } from './model.js';
 import { textOf } from './stream.js';
 
-const PATIENCE_MS = 15_000; // The server gives up after 8 seconds.
+const PATIENCE_MS = 10_000; // The server gives up after 8 seconds.
 
 interface Found {
   messages: Message[];
@@ -43,11 +43,11 @@ export function searchDialog({ store, query, onOpen }: { store: Store; query: st
     store.find(m, onOpen);
   }
 
-  // The adapter would go on trying for minutes.
+  // The adapter would go on trying for a long time.
   function whileOnline<T>(request: () => Promise<T>): Promise<T> {
     return new Promise((resolve, reject) => {
-      const check = (): void => { if (store.link.state === 'waiting' || !navigator.onLine) reject(new Error(t('noNetwork'))); };
-      const timer = setTimeout(reject, PATIENCE_MS, new Error(t('unavailable')));
+      const check = (): void => { if (store.link.state === 'waiting') reject(new Error(t('noNetwork'))); };
+      const timer = setTimeout(reject, PATIENCE_MS, new Error(t(navigator.onLine ? 'unavailable' : 'noNetwork')));
       store.addEventListener('link', check);
       check();
       request().then(resolve, reject).finally(() => {

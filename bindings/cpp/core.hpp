@@ -158,6 +158,7 @@ struct Outgoing {
     uint32_t expire_s = 0;
     uint8_t flags = 0;   // enum wkim_flag
     uint8_t setting = 0;
+    std::optional<Uids> file_ids{}; // attachments whose ids the payload does not show
 };
 
 struct Range {
@@ -272,6 +273,10 @@ inline wkim_send native(const Outgoing &m)
     s.expire_s = m.expire_s;
     s.flags = m.flags;
     s.setting = static_cast<uint8_t>(m.setting | (m.topic.empty() ? 0 : WKIM_SETTING_TOPIC));
+    if (m.file_ids) {
+        s.file_ids = m.file_ids->slices.data();
+        s.n_file_ids = m.file_ids->slices.size();
+    }
     return s;
 }
 

@@ -17,6 +17,7 @@ struct Edit {
     std::optional<uint64_t> epoch{};
     std::optional<bool> enforce{}; // false: with the back-end's rights, although a user is named
     uint64_t window_ms = 0; // a user may change only their own message, if it is this young; 0: any
+    std::optional<Uids> file_ids{}; // replace those of the send; without a value, they stay
 };
 
 struct Edited : wkim_edited {
@@ -202,6 +203,11 @@ private:
         c.enforce = detail::enforcement(e.enforce);
         c.window_ms = e.window_ms;
         c.notify_cmd = notify;
+        if (e.file_ids) {
+            c.file_ids = e.file_ids->slices.data();
+            c.n_file_ids = e.file_ids->slices.size();
+            c.clear_file_ids = 1;
+        }
         return caller_.call<Edited>(function, &c);
     }
     Caller &caller_;

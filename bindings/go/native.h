@@ -92,9 +92,10 @@ static inline wkim_error native_attach(wkim_node *n, int fd, const char *remote)
     return native_result(wkim_node_attach(n, fd, 0, *remote ? remote : NULL, 0));
 }
 
-/* The numbers of a message.  In a chunk its five texts lie one behind the other from `at` on. */
+/* The numbers of a message.  In a chunk its five texts lie one behind the other from `at` on.
+ * The payload is followed by `files` ids of attachments, each with a NUL. */
 typedef struct native_row {
-    size_t at, from_n, to_n, no_n, topic_n, payload_n;
+    size_t at, from_n, to_n, no_n, topic_n, payload_n, files;
     uint32_t expire_s;
     uint8_t channel_type, flags, setting, enforce;
 } native_row;
@@ -103,7 +104,13 @@ static inline int native_send_row(wkim_node *n, const native_row *r, const void 
                                   const void *to, const void *no, const void *topic,
                                   const void *payload, wkim_queue *q, uint64_t tag)
 {
+    wkim_slice ids[WKIM_FILE_LINKS_MAX];
+
+    for (size_t i = 0, at = r->payload_n; i < r->files; at += ids[i++].n + 1)
+        ids[i] = (wkim_slice){ (const uint8_t *)payload + at, strlen((const char *)payload + at) };
     const wkim_send s = { .size = sizeof(s),
+                          .file_ids = r->files ? ids : NULL,
+                          .n_file_ids = r->files,
                           .from_uid = { from, r->from_n },
                           .channel_id = { to, r->to_n },
                           .client_msg_no = { no, r->no_n },

@@ -20,6 +20,7 @@ type Outgoing struct {
 	Flags       uint8
 	Expire      time.Duration // rounded up to seconds; 0: never
 	Setting     uint8         // the protocol's setting bits, such as SettingStream
+	FileIDs     []string      // attachments that it carries although Payload does not show their ids
 }
 
 // Sent says where a message was stored.
@@ -39,6 +40,9 @@ func (m *Outgoing) check() error {
 	if m.Expire < 0 || m.Expire > math.MaxUint32*time.Second {
 		return invalid("Expire is %v: it must be from 0 to %d seconds", m.Expire, uint32(math.MaxUint32))
 	}
+	if len(m.FileIDs) > C.WKIM_FILE_LINKS_MAX {
+		return invalid("FileIDs has %d entries: at most %d are allowed", len(m.FileIDs), C.WKIM_FILE_LINKS_MAX)
+	}
 	return nil
 }
 
@@ -46,7 +50,16 @@ func (m *Outgoing) row() C.native_row {
 	return C.native_row{from_n: C.size_t(len(m.From)), to_n: C.size_t(len(m.To.ID)),
 		no_n: C.size_t(len(m.ClientMsgNo)), topic_n: C.size_t(len(m.Topic)), payload_n: C.size_t(len(m.Payload)),
 		expire_s: C.uint32_t((m.Expire + time.Second - 1) / time.Second), channel_type: C.uint8_t(m.To.Type),
-		flags: C.uint8_t(m.Flags), setting: C.uint8_t(m.Setting)}
+		flags: C.uint8_t(m.Flags), setting: C.uint8_t(m.Setting), files: C.size_t(len(m.FileIDs))}
+}
+
+// body is the payload with the ids that follow it for a native_row.
+func (m *Outgoing) body() []byte {
+	b := m.Payload[:len(m.Payload):len(m.Payload)]
+	for _, id := range m.FileIDs {
+		b = append(append(b, id...), 0)
+	}
+	return b
 }
 
 // Send returns when the message is on disk.
@@ -99,7 +112,7 @@ func (s *Sending) begin(ctx context.Context, n *Node, m *Outgoing, enforce C.uin
 	s.result.Err = n.begin(ctx, p, func(q *C.wkim_queue, tag C.uint64_t) C.wkim_error {
 		row := m.row()
 		row.enforce = enforce
-		return C.native_send(n.c, row, m.From, m.To.ID, m.ClientMsgNo, m.Topic, first(m.Payload), q, tag)
+		return C.native_send(n.c, row, m.From, m.To.ID, m.ClientMsgNo, m.Topic, first(m.body()), q, tag)
 	})
 	if s.result.Err == nil {
 		s.node, s.p = n, p
@@ -181,7 +194,7 @@ func (c *chunk) pack(messages []Outgoing) {
 		for _, s := range [...]string{m.From, m.To.ID, m.ClientMsgNo, m.Topic} {
 			b = append(b, s...)
 		}
-		b = append(b, m.Payload...)
+		b = append(b, m.body()...)
 	}
 	c.rows, c.bytes = rows, append(b, 0) // never empty, so it has an address
 }

@@ -30,6 +30,7 @@ type Edit struct {
 	Enforce   bool          // fail if the handle has no user
 	Window    time.Duration // a user may change only their own message, if it is this young; 0: any
 	Unchecked bool          // act with the back-end's rights, although the handle has a user
+	FileIDs   []string      // replace those of the send; nil: they stay
 }
 
 // Edited is the result of an edit or a recall.
@@ -93,6 +94,9 @@ func (u Updates) change(ctx context.Context, e Edit, revoke bool, notify C.uint6
 			enforce: C.uint8_t(enforcement(e.Enforce, e.Unchecked)), window_ms: C.uint64_t(e.Window.Milliseconds()), notify_cmd: notify}
 		if e.Epoch != nil {
 			c.check_epoch, c.expected_epoch = 1, C.uint64_t(*e.Epoch)
+		}
+		if e.FileIDs != nil {
+			c.file_ids, c.n_file_ids, c.clear_file_ids = a.texts(e.FileIDs), C.size_t(len(e.FileIDs)), 1
 		}
 		if revoke {
 			return C.wkim_message_revoke(u.node.c, &c, a.queue, a.tag)

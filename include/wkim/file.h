@@ -4,9 +4,9 @@
  * files.publicUrl for the calls that give URLs.  While the folder cannot be used, the calls may
  * return WKIM_EBUSY, and an upload also WKIM_ENOSPC.
  *
- * The node keeps a record of each file of a channel.  A message carries a file if its payload has
- * the id, and it is from the uploader or the back-end.  The file ends with the last such message.
- * Users then get no link, and files.deleteAfter says when its bytes go. */
+ * The node keeps a record of each file of a channel.  A message carries a file if its payload or
+ * its file_ids have the id, and it is from the uploader or the back-end.  The file ends with the
+ * last such message.  Users then get no link, and files.deleteAfter says when its bytes go. */
 #ifndef WKIM_FILE_H
 #define WKIM_FILE_H
 
@@ -45,7 +45,7 @@ typedef struct wkim_upload {
     wkim_slice login_uid, channel_id, content_type;
     uint64_t bytes;
     uint8_t channel_type;
-    /* 1: a stored message will have the id in its payload, unencrypted.  Until then only the
+    /* 1: a stored message will have the id in its payload or file_ids.  Until then only the
      * uploader gets links, and after a week without that message the file ends. */
     uint8_t for_message;
     uint8_t reserved[6];
@@ -119,7 +119,7 @@ WKIM_API int wkim_file_list(wkim_node *n, wkim_slice login_uid, wkim_slice chann
 WKIM_API int wkim_file_get(wkim_node *n, wkim_slice file_id, wkim_queue *q, uint64_t tag);
 /* Ends the file, whatever carries it, and has its bytes deleted at once, also without
  * files.deleteAfter.  The answer comes when that decision is stored, and wkim_file_get shows the
- * progress.  Answers WKIM_ENOTFOUND if the file has no record. */
+ * progress.  Answers WKIM_ENOTFOUND if the file has no record, unless a restore may have lost it. */
 WKIM_API int wkim_file_delete(wkim_node *n, wkim_slice file_id, wkim_queue *q, uint64_t tag);
 
 /* These two are for a node in this process that has files.dir, and need no client API.  They block

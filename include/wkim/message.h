@@ -57,6 +57,10 @@ typedef struct wkim_send {
     wkim_slice device_id;     /* the sender's device: its connections get no copy; may be empty */
     uint64_t enforce;         /* 1: checked, moderated and charged like a SEND of from_uid's client;
                                * needs from_uid and channel_id */
+    /* Attachments of this channel that the message carries although its payload does not show their
+     * ids (file.h).  At most WKIM_FILE_LINKS_MAX.  Receivers do not get the list. */
+    const wkim_slice *file_ids;
+    size_t n_file_ids;
 } wkim_send;
 /* An id for a message that will be sent: for callers who tell it before the message is stored. */
 WKIM_API int64_t wkim_message_id_make(wkim_node *n);

@@ -48,6 +48,11 @@ typedef struct wkim_edit {
     uint8_t enforce; /* access.h; a user must be the author, and an edit is checked like a SEND */
     uint8_t reserved[5];
     uint64_t notify_cmd; /* 1: also store a command message, for SDKs that get no hints */
+    /* Edit: these replace the file_ids of wkim_send.  With none, the message keeps its list, unless
+     * clear_file_ids is 1. */
+    const wkim_slice *file_ids;
+    size_t n_file_ids;
+    uint64_t clear_file_ids;
 } wkim_edit;
 
 typedef struct wkim_edited {

@@ -89,6 +89,11 @@ uint64_t wk_clock_age_ms(const struct wk_clock *c)
     return c && c->age_ms ? c->age_ms(c->user) : wk_clock_wall_ms(c);
 }
 
+bool wk_clock_is_in_doubt(const struct wk_clock *c)
+{
+    return c && c->is_in_doubt && c->is_in_doubt(c->user);
+}
+
 uint64_t wk_clock_stamped_ms(const struct wk_clock *c, uint64_t stamp_ms)
 {
     return c && c->stamped_ms ? c->stamped_ms(c->user, stamp_ms) : stamp_ms;

@@ -30,6 +30,7 @@ struct wk_clock {
     void *user;
     uint64_t (*age_ms)(void *user); /* NULL: as wall_ms */
     uint64_t (*stamped_ms)(void *user, uint64_t stamp_ms); /* NULL: stamp_ms */
+    bool (*is_in_doubt)(void *user);                       /* NULL: never */
 };
 uint64_t wk_clock_now_us(const struct wk_clock *c);
 uint64_t wk_clock_wall_ms(const struct wk_clock *c);
@@ -38,6 +39,8 @@ uint64_t wk_clock_age_ms(const struct wk_clock *c);
 /* The time from which the age of a timestamp counts.  It is later than one that was made while the
  * time was behind, and earlier than one that a step back has left in the future. */
 uint64_t wk_clock_stamped_ms(const struct wk_clock *c, uint64_t stamp_ms);
+/* Whether two timestamps may differ by more than the time that has passed between them. */
+bool wk_clock_is_in_doubt(const struct wk_clock *c);
 int wk_clock_random(const struct wk_clock *c, void *p, size_t n);
 
 /* Seeded generator for pure rooms and simulations (xoshiro256**). */

@@ -77,7 +77,7 @@ struct wk_item {
     wkim_slice channel_id; /* as stored */
     wkim_slice uid, from_uid, token, client_msg_no, topic, payload, plugin_no, stream_no;
     wkim_slice key, value; /* of a stored row; key: what follows the channel */
-    wkim_slice partition, emoji, revoker, original_digest;
+    wkim_slice partition, emoji, revoker, original_digest, file_ids;
     wkim_slice name, avatar, reason, stream_data;
     wkim_slice file_id, content_type, sha256;
     uint64_t bytes;

@@ -119,6 +119,13 @@ static uint64_t clocks_stamped_ms(void *user, uint64_t stamp_ms)
     return us > 0 ? (uint64_t)us / 1000 : 0;
 }
 
+static bool clocks_is_in_doubt(void *user)
+{
+    const struct wk_clocks *k = user;
+
+    return k->set_back || k->age < k->shown;
+}
+
 static int clocks_random(void *user, void *p, size_t n)
 {
     return wk_clock_random(((const struct wk_clocks *)user)->opt.system, p, n);
@@ -619,8 +626,8 @@ int wk_clocks_new(struct wk_clocks **out, const struct wk_clocks_options *opt)
 
     if (!k)
         return WKIM_ENOMEM;
-    k->clock = (struct wk_clock){ clocks_now_us, clocks_wall_ms,   clocks_random, k,
-                                  clocks_age_ms, clocks_stamped_ms };
+    k->clock = (struct wk_clock){ clocks_now_us, clocks_wall_ms,    clocks_random,     k,
+                                  clocks_age_ms, clocks_stamped_ms, clocks_is_in_doubt };
     k->opt = *opt;
     k->setbacks = opt->setbacks;
     k->age = k->base = NEVER;

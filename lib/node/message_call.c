@@ -1,3 +1,4 @@
+#include "node/file_ids.h"
 #include "node/message_call.h"
 #include <stdio.h>
 #include "base/hash.h"
@@ -144,6 +145,8 @@ static int message_check_send(const wkim_send *s, struct wkim_node *n)
         return wk_refuse(WKIM_EINVAL, "a message needs either channel_id or subscribers");
     if (list && !(s->flags & WKIM_FLAG_SYNC_ONCE))
         return wk_refuse(WKIM_EINVAL, "subscribers: only commands (WKIM_FLAG_SYNC_ONCE) have them");
+    if (s->n_file_ids && s->flags & (WKIM_FLAG_SYNC_ONCE | WKIM_FLAG_NO_PERSIST))
+        return wk_refuse(WKIM_EINVAL, "file_ids: a command or an unstored message carries no files");
     if (s->message_id < 0)
         return wk_refuse(WKIM_EINVAL, "message_id is %lld, not one of wkim_message_id_make",
                          (long long)s->message_id);
@@ -212,6 +215,7 @@ int wk_message_call(struct wk_api_call **out, struct wkim_node *n, wkim_send s, 
                     uint64_t tag)
 {
     struct wk_buf in = WK_BUF_INIT, sid = WK_BUF_INIT, uids = WK_BUF_INIT, text = WK_BUF_INIT;
+    struct wk_buf files = WK_BUF_INIT;
     char no[34];
 
     int rc = message_check_send(&s, n);
@@ -226,6 +230,9 @@ int wk_message_call(struct wk_api_call **out, struct wkim_node *n, wkim_send s, 
     message_stored_channel(n, &s, from, &sid, &type);
     if (s.n_subscribers)
         rc = message_put_receivers(&s, &uids);
+    if (rc == WKIM_OK && s.n_file_ids)
+        rc = wk_file_ids_put(&files, n, &(struct wk_channel_key){ type, wk_buf_slice(&sid) },
+                             s.file_ids, s.n_file_ids);
     if (message_is_news(n, from, s.flags))
         s.flags |= WKIM_FLAG_RED_DOT;
     struct wk_record r = { .flags = s.flags & (WKIM_FLAG_NO_PERSIST | WKIM_FLAG_RED_DOT |
@@ -239,29 +246,27 @@ int wk_message_call(struct wk_api_call **out, struct wkim_node *n, wkim_send s, 
                            .from_uid = from,
                            .client_msg_no = s.client_msg_no,
                            .topic = s.topic,
+                           .file_ids = wk_buf_slice(&files),
                            .payload = s.payload };
     r.flags |= wk_send_read_flag(s.flags & (uint8_t)~WKIM_FLAG_DUP, s.topic);
-    uint32_t slot;
+    uint32_t slot = 0;
     if (rc == WKIM_OK)
         rc = wk_api_channel_slot(n, type, &sid, &slot);
     if (rc == WKIM_OK)
         rc = message_check_frame(n, &r, s.n_subscribers ? r.channel_id : s.channel_id);
-    if (rc != WKIM_OK) {
-        wk_buf_fini(&sid);
-        wk_buf_fini(&uids);
-        return rc;
-    }
     struct im_send_head h = { .bits = (uint8_t)((s.enforce ? 0 : IM_SEND_API) |
                                                 (s.n_subscribers ? IM_SEND_LIST : 0) |
                                                 (s.device_id.n ? IM_SEND_DEVICE : 0)),
                               .uids = wk_buf_slice(&uids),
                               .device_id = s.device_id };
-    im_send_encode(&in, &h, &r);
-    in.oom |= uids.oom;
-    wk_buf_u64(&text, (uint64_t)r.message_id);
-    wk_buf_bytes(&text, s.client_msg_no.p, s.client_msg_no.n);
-    in.oom |= text.oom;
-    rc = wk_api_prepare(out, n, IM_SEND, slot, &in, wk_buf_slice(&text), q, tag);
+    if (rc == WKIM_OK) {
+        im_send_encode(&in, &h, &r);
+        wk_buf_u64(&text, (uint64_t)r.message_id);
+        wk_buf_bytes(&text, s.client_msg_no.p, s.client_msg_no.n);
+        in.oom |= uids.oom || text.oom;
+        rc = wk_api_prepare(out, n, IM_SEND, slot, &in, wk_buf_slice(&text), q, tag);
+    }
+    wk_buf_fini(&files);
     wk_buf_fini(&sid);
     wk_buf_fini(&uids);
     wk_buf_fini(&text);

@@ -8,7 +8,10 @@ enum { RECORD_FORMAT = 1, RECORD_FORMAT_EDITED = 2, RECORD_FIXED_BYTES = 36 };
 
 void wk_record_encode(struct wk_buf *out, const struct wk_record *r)
 {
-    wk_buf_u8(out, r->version ? RECORD_FORMAT_EDITED : RECORD_FORMAT);
+    const unsigned bits = (r->file_ids.n ? WK_RECORD_LISTS_FILES : 0) |
+                          (r->time_in_doubt ? WK_RECORD_TIME_IN_DOUBT : 0);
+
+    wk_buf_u8(out, (uint8_t)(bits | (r->version ? RECORD_FORMAT_EDITED : RECORD_FORMAT)));
     wk_buf_u8(out, r->flags);
     wk_buf_u8(out, r->setting);
     wk_buf_u8(out, r->channel_type);
@@ -28,20 +31,23 @@ void wk_record_encode(struct wk_buf *out, const struct wk_record *r)
         wk_buf_str16(out, r->revoker);
         wk_buf_str16(out, r->original_digest);
     }
+    if (r->file_ids.n)
+        wk_buf_str16(out, r->file_ids);
     wk_buf_bytes(out, r->payload.p, r->payload.n);
 }
 
 size_t wk_record_size(const struct wk_record *r)
 {
     return RECORD_FIXED_BYTES + 5 * 2 + r->channel_id.n + r->from_uid.n + r->client_msg_no.n +
-           r->topic.n + r->stream_no.n + r->payload.n +
+           r->topic.n + r->stream_no.n + r->payload.n + (r->file_ids.n ? 2 + r->file_ids.n : 0) +
            (r->version ? 2 * 8 + 2 * 2 + r->revoker.n + r->original_digest.n : 0);
 }
 
 int wk_record_decode(struct wk_record *out, wkim_slice in)
 {
     struct wk_cursor c = wk_cursor(in);
-    const uint8_t format = wk_cursor_u8(&c);
+    const uint8_t first = wk_cursor_u8(&c);
+    const unsigned format = first & ~(unsigned)(WK_RECORD_LISTS_FILES | WK_RECORD_TIME_IN_DOUBT);
     if (c.bad)
         return WKIM_EPROTO;
     if (format != RECORD_FORMAT && format != RECORD_FORMAT_EDITED)
@@ -67,6 +73,12 @@ int wk_record_decode(struct wk_record *out, wkim_slice in)
         out->revoker = wk_cursor_str16(&c);
         out->original_digest = wk_cursor_str16(&c);
         c.bad |= out->version == 0;
+    }
+    out->time_in_doubt = first & WK_RECORD_TIME_IN_DOUBT;
+    out->file_ids = wk_slice(NULL, 0);
+    if (first & WK_RECORD_LISTS_FILES) {
+        out->file_ids = wk_cursor_str16(&c);
+        c.bad |= out->file_ids.n == 0;
     }
     out->payload = wk_cursor_rest(&c);
     return c.bad ? WKIM_EPROTO : WKIM_OK;

@@ -111,7 +111,7 @@ ROW(slot_count_row, struct numbers, M_IS(count, 64), wk_slot_count_put(txn, r->c
 LAYOUT(message_record, struct wk_record,
        M(flags) M(setting) M(channel_type) M(message_id) M(message_seq) M(timestamp_ms) M(expire_s)
        M(client_seq) M(channel_id) M(from_uid) M(client_msg_no) M(topic) M(stream_no) M(payload)
-       M(version) M(updated_ms) M(revoker) M(original_digest),
+       M(version) M(updated_ms) M(revoker) M(original_digest) M(file_ids) M(time_in_doubt),
        wk_record_encode(out, r), wk_record_decode(r, in) == WKIM_OK, )
 LAYOUT(send_command, struct im_send_head,
        M_IS(bits, IM_SEND_LIST | IM_SEND_DEVICE) M(conn) M(uids) M(device_id) M(push),

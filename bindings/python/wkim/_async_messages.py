@@ -40,17 +40,19 @@ class MessageCalls(Caller):
     async def send(self, channel_id: str, payload: Payload, *, from_uid: str = "",
                    channel_type: int = ChannelType.PERSON, client_msg_no: str = "", flags: int = 0,
                    expire_s: int = 0, topic: str = "", setting: int = 0, device_id: str = "",
-                   message_id: int = 0, enforce: bool = False) -> Sent:
+                   message_id: int = 0, enforce: bool = False, file_ids: Sequence[str] = ()) -> Sent:
         """Returns when the message is on disk.  Without from_uid it is from the system account.
 
         The sender's connections with device_id get no copy.  message_id is 0 or from new_message_id.
-        With enforce, the message is checked and moderated like one from a client of from_uid."""
+        With enforce, the message is checked and moderated like one from a client of from_uid.
+        file_ids are attachments that it carries although its payload does not show their ids."""
         request = struct(_abi.SendC, from_uid=put(from_uid), channel_id=put(channel_id),
                          payload=put_bytes(encode(payload)), client_msg_no=put(client_msg_no), topic=put(topic),
                          channel_type=channel_type, flags=flags, expire_s=expire_s)
-        if topic or setting or device_id or message_id or enforce:  # each member costs time, and these are rare
+        if topic or setting or device_id or message_id or enforce or file_ids:  # each member costs time, and these are rare
             request = struct(_abi.SendC, **request.kept, setting=setting | (Setting.TOPIC if topic else 0),
-                             device_id=put(device_id), message_id=message_id, enforce=int(enforce))
+                             device_id=put(device_id), message_id=message_id, enforce=int(enforce),
+                             file_ids=_slices(file_ids), n_file_ids=len(file_ids))
         return await self._call(read_sent, LIB.wkim_message_send, ctypes.byref(request))
 
     def new_message_id(self) -> int:

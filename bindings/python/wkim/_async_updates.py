@@ -2,12 +2,12 @@
 from __future__ import annotations
 
 import ctypes
-from typing import Any, AsyncIterator, Optional
+from typing import Any, AsyncIterator, Optional, Sequence
 
 from . import _abi
 from ._abi import Edited, Include
 from ._aio import Caller
-from ._calls import _enforce, _kind, _nothing
+from ._calls import _enforce, _kind, _nothing, _slices
 from ._extras import Payload, encode
 from ._library import LIB, put, put_bytes, struct
 from ._social import actor
@@ -30,14 +30,16 @@ class Updates:
 
     async def edit(self, message_id: int, payload: Payload, *, version: int = 0, request_id: str = "",
                    epoch: Optional[int] = None, enforce: Optional[bool] = None, window_ms: int = 0,
-                   notify_cmd: bool = False) -> Edited:
+                   notify_cmd: bool = False, file_ids: Optional[Sequence[str]] = None) -> Edited:
         """Raises Conflict unless the message has this version.  Unless enforce is False, only its author may
         edit it, and only within window_ms (0: at any time).
-        notify_cmd also stores a command, for SDKs that get no hints."""
+        notify_cmd also stores a command, for SDKs that get no hints.
+        file_ids replace those of the send; with None, they stay."""
         return await self._node._call(read_edited, LIB.wkim_message_edit, self._request(
             _abi.EditC, message_id=message_id, payload=put_bytes(encode(payload)), request_id=put(request_id),
             expected_version=version, expected_epoch=epoch or 0, check_epoch=int(epoch is not None),
-            enforce=_enforce(enforce), window_ms=window_ms, notify_cmd=int(notify_cmd)))
+            enforce=_enforce(enforce), window_ms=window_ms, notify_cmd=int(notify_cmd),
+            file_ids=_slices(file_ids or ()), n_file_ids=len(file_ids or ()), clear_file_ids=int(file_ids is not None)))
 
     async def revoke(self, message_id: int, placeholder: Payload = b"", *, enforce: Optional[bool] = None,
                      window_ms: int = 0, notify_cmd: bool = False) -> Edited:

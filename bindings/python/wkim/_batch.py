@@ -16,7 +16,8 @@ WINDOW = 4096
 # Sent or answered in a row before others get their turn.
 TURN = 512
 # The members of wkim_send in their order, up to the setting; the rest is zero, except for enforce.
-FORM = struct.Struct("@N" + "PN" * 6 + "I3B%dxQ" % (SendC.enforce.offset - SendC.keep_type_zero.offset))
+FORM = struct.Struct("@N" + "PN" * 6 + "I3B%dxQ%dx" % (SendC.enforce.offset - SendC.keep_type_zero.offset,
+                                                      ctypes.sizeof(SendC) - SendC.file_ids.offset))
 assert FORM.size == ctypes.sizeof(SendC)
 # The members of wkim_sent that every version has.
 SENT = struct.Struct("@NqQPN")

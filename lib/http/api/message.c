@@ -34,7 +34,7 @@ struct send_body {
     wkim_slice client_msg_no, from_uid, sender_uid, channel_id, device_id, topic, payload;
     wkim_slice login_uid;
     wkim_slice tag_key; /* between nodes of version 2; of no use here */
-    struct wk_strs subscribers;
+    struct wk_strs subscribers, file_ids;
     int64_t is_stream, no_persist, red_dot, sync_once, wait;
     const json_t *enforce, *keep_unread;
     uint32_t expire;
@@ -71,6 +71,7 @@ static const struct wk_field send_fields[] = {
     F(wait, I64),
     F(sender_uid, STR),
     WK_FIELD(struct send_body, keep_unread, BOOL),
+    F(file_ids, STRS),
 };
 #undef F
 WK_BODY(message_send, "messageSendReq", send_fields);
@@ -245,10 +246,14 @@ static void message_on_sent(struct wk_http_call *c, const wkim_reply *reply)
 static int message_start(struct wk_req *r, const wkim_send *s)
 {
     struct wk_http_sends *sends = ((struct send_state *)r->state)->sends;
-    const int rc =
-        wk_req_call(&r->call, message_on_sent,
-                    wk_stages_send(wk_req_node(r), s, wk_req_queue(r), WKIM_TAG(&r->call)));
+    int rc = wk_stages_send(wk_req_node(r), s, wk_req_queue(r), WKIM_TAG(&r->call));
 
+    /* The route has checked all other fields itself. */
+    if (s->n_file_ids && (rc == WKIM_EINVAL || rc == WKIM_EUNSUPPORTED)) {
+        wk_answer_code(r, rc, wkim_last_error()->text);
+        return rc;
+    }
+    rc = wk_req_call(&r->call, message_on_sent, rc);
     if (rc == WKIM_OK && sends)
         sends->unfinished++;
     return rc;
@@ -337,6 +342,8 @@ static wkim_send message_send_of(const struct send_body *b)
                         .topic = b->topic,
                         .device_id = b->device_id,
                         .payload = b->payload,
+                        .file_ids = b->file_ids.p,
+                        .n_file_ids = b->file_ids.n,
                         .expire_s = b->expire,
                         .enforce = json_is_true(b->enforce),
                         .flags = message_flags_of(b),
@@ -458,7 +465,7 @@ void wk_api_message_send(struct wk_req *r)
     r->state = state;
     /* Events on a stream message follow at once: they must find it.  With enforce, the caller asks
      * for the verdict. */
-    if (async && b.wait != 1 && b.is_stream != 1 && !s.enforce &&
+    if (async && b.wait != 1 && b.is_stream != 1 && !s.enforce && !s.n_file_ids &&
         !message_channel_is_behind(state->sends))
         message_send_async(r, &s, has_channel);
     else

@@ -20,7 +20,7 @@ struct update_body {
     wkim_slice login_uid, channel_id, request_id, payload, update_cursor, emoji, after;
     struct wk_decimal message_id, message_seq, expected_version, expected_content_epoch;
     const json_t *enforce, *notify_cmd, *on;
-    struct wk_strs include;
+    struct wk_strs include, file_ids;
     uint32_t limit;
     uint8_t channel_type;
 };
@@ -32,7 +32,7 @@ struct update_body {
     WK_BODY(name, #name, name##_fields)
 BODY(message_update, F(message_id, DECIMAL), F(expected_version, DECIMAL),
      F(expected_content_epoch, DECIMAL), F(request_id, STR), F(payload, BYTES), F(enforce, BOOL),
-     F(notify_cmd, BOOL));
+     F(notify_cmd, BOOL), F(file_ids, STRS));
 BODY(message_revoke, F(message_id, DECIMAL), F(payload, BYTES), F(enforce, BOOL),
      F(notify_cmd, BOOL));
 BODY(message_updates, F(update_cursor, STR), F(limit, U32), F(include, STRS), F(enforce, BOOL));
@@ -125,6 +125,8 @@ static wkim_edit update_edit_of(const struct update_body *b, int64_t window_ms)
                         .check_epoch = b->expected_content_epoch.present,
                         .enforce = wk_enforce_value(b->enforce),
                         .notify_cmd = json_is_true(b->notify_cmd),
+                        .file_ids = b->file_ids.p,
+                        .n_file_ids = b->file_ids.n,
                         .window_ms = (uint64_t)window_ms };
 }
 
@@ -139,8 +141,9 @@ void wk_api_message_update(struct wk_req *r)
                           "expected_content_epoch is required") ||
         !wk_coded_require(r, b->request_id.n != 0, "request_id is required"))
         return;
-    const wkim_edit edit = update_edit_of(b, wk_req_options(r)->edit_window_ms);
+    wkim_edit edit = update_edit_of(b, wk_req_options(r)->edit_window_ms);
 
+    edit.clear_file_ids = json_is_array(json_object_get(r->root, "file_ids"));
     wk_coded_call(r, update_on_edited,
                   wkim_message_edit(wk_req_node(r), &edit, wk_req_queue(r), WKIM_TAG(&r->call)));
 }

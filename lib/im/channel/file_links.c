@@ -4,6 +4,7 @@
 
 #include "im/channel/channel.h"
 #include "im/channel/revision.h"
+#include "im/level.h"
 #include "store/row_range.h"
 #include "store/uncommitted.h"
 
@@ -77,15 +78,33 @@ bool im_file_id_next(wkim_slice *text, uint8_t id[IM_FILE_ID_BYTES])
     return false;
 }
 
-bool im_file_is_named(wkim_slice id, const struct wk_record *r)
+static bool links_text_has(wkim_slice text, wkim_slice id)
 {
     uint8_t found[IM_FILE_ID_BYTES];
 
-    for (wkim_slice text = r->payload; !r->revoker.n && im_file_id_next(&text, found);) {
+    while (im_file_id_next(&text, found)) {
         if (wk_slice_eq(id, wk_slice(found, sizeof(found))))
             return true;
     }
     return false;
+}
+
+bool im_file_is_named(wkim_slice id, const struct wk_record *r)
+{
+    return !r->revoker.n && (links_text_has(r->payload, id) || links_text_has(r->file_ids, id));
+}
+
+static bool links_name_any(wkim_slice payload, wkim_slice file_ids)
+{
+    uint8_t id[IM_FILE_ID_BYTES];
+
+    return file_ids.n || im_file_id_next(&payload, id);
+}
+
+bool im_files_doubt_time(const struct im *im, wkim_slice payload, wkim_slice file_ids)
+{
+    return wk_clock_is_in_doubt(im->opt.clock) && im_level(im) >= WK_LEVEL_9 &&
+           links_name_any(payload, file_ids);
 }
 
 /* As im_file_id_next, but only for the files of this channel. */
@@ -215,18 +234,25 @@ int im_file_carriers_scan(struct wk_store *store, uint32_t slot, wkim_slice id, 
 
 /* ---- one file and one message ---------------------------------------------------------------- */
 
-/* Retention and the leader's timers come a moment after the last message has left the history. */
-static bool links_have_left(const struct im_file *f, const struct im_channel *ch, uint64_t now_ms)
+static uint64_t links_written_ms(const struct wk_record *r)
 {
-    return f->newest_seq < ch->row.retained_from || f->carried_until_ms <= now_ms;
+    return r->version ? r->updated_ms : r->timestamp_ms;
+}
+
+/* Retention and the leader's timers come a moment after the last message has left the history.  A
+ * message that has expired only by a doubtful time may come back, and then r must carry its file. */
+static bool links_have_left(const struct im_file *f, const struct im_channel *ch,
+                            const struct wk_record *r)
+{
+    const bool have_expired = !r->time_in_doubt && f->carried_until_ms <= links_written_ms(r);
+
+    return have_expired || f->newest_seq < ch->row.retained_from;
 }
 
 /* Whether a payload of this origin that has the id makes its message carry the file. */
 static bool links_admit(wkim_slice id, const struct im_file *f, const struct im_channel *ch,
                         const struct wk_record *r, enum im_origin origin)
 {
-    const uint64_t written_ms = r->version ? r->updated_ms : r->timestamp_ms;
-
     if (f->state > IM_FILE_ENDED || im_file_is_stray(f))
         return false;
     if (origin == IM_FROM_PROOF)
@@ -236,13 +262,13 @@ static bool links_admit(wkim_slice id, const struct im_file *f, const struct im_
 
     if (origin == IM_FROM_USER || origin == IM_FROM_BACKEND) {
         const bool has_ended = f->state == IM_FILE_ENDED ||
-                               (f->state == IM_FILE_CARRIED && links_have_left(f, ch, written_ms));
+                               (f->state == IM_FILE_CARRIED && links_have_left(f, ch, r));
 
         return is_entitled && !has_ended;
     }
     /* This message was written elsewhere or earlier, and the file has ended without knowing it. */
     if (f->state == IM_FILE_ENDED)
-        return (is_entitled || !f->last_seq) && (!f->since_ms || written_ms < f->since_ms);
+        return (is_entitled || !f->last_seq) && (!f->since_ms || links_written_ms(r) < f->since_ms);
     return is_entitled || origin == IM_FROM_RECOVERY || f->state == IM_FILE_DECLARED;
 }
 
@@ -391,10 +417,9 @@ static int links_finish(struct links *l, int rc, uint64_t version)
     return rc;
 }
 
-static int links_follow_payload(struct links *l, const struct im_channel *ch,
-                                const struct wk_record *r, enum im_origin origin)
+static int links_follow_text(struct links *l, wkim_slice text, const struct im_channel *ch,
+                             const struct wk_record *r, enum im_origin origin)
 {
-    wkim_slice text = r->revoker.n ? WK_LIT("") : r->payload;
     uint8_t bytes[IM_FILE_ID_BYTES] = { 0 };
     const wkim_slice id = wk_slice(bytes, sizeof(bytes));
     int rc = WKIM_OK;
@@ -412,18 +437,26 @@ static int links_follow_payload(struct links *l, const struct im_channel *ch,
     return rc;
 }
 
+static int links_follow_message(struct links *l, const struct im_channel *ch,
+                                const struct wk_record *r, enum im_origin origin)
+{
+    if (r->revoker.n)
+        return WKIM_OK;
+    const int rc = links_follow_text(l, r->payload, ch, r, origin);
+
+    return rc == WKIM_OK ? links_follow_text(l, r->file_ids, ch, r, origin) : rc;
+}
+
 int im_files_put(struct im_slot *is, struct wk_txn *txn, const struct im_channel *ch,
                  const struct wk_record *r, enum im_origin origin)
 {
     const struct wk_channel_key key = im_channel_key(ch);
-    uint8_t id[IM_FILE_ID_BYTES];
-    wkim_slice text = r->payload;
 
-    if (!im_file_id_next(&text, id))
+    if (!links_name_any(r->payload, r->file_ids))
         return WKIM_OK;
     struct links l = links_of(is, txn, &key, r->message_seq);
 
-    return links_finish(&l, links_follow_payload(&l, ch, r, origin), 0);
+    return links_finish(&l, links_follow_message(&l, ch, r, origin), 0);
 }
 
 void im_files_prefetch(struct im_slot *is, const struct wk_record *r)
@@ -432,11 +465,11 @@ void im_files_prefetch(struct im_slot *is, const struct wk_record *r)
     struct wk_store *store = wk_slot_store(is->slot);
     struct wk_buf row = WK_BUF_INIT;
     uint8_t id[IM_FILE_ID_BYTES];
-    wkim_slice text = r->payload;
+    wkim_slice text = r->payload, listed = r->file_ids;
     struct im_file f;
     bool any = false;
 
-    for (; links_next_id(&key, &text, id); any = true)
+    for (; links_next_id(&key, &text, id) || links_next_id(&key, &listed, id); any = true)
         (void)im_file_stored(store, wk_slot_id(is->slot), wk_slice(id, sizeof(id)), &row, &f);
     if (!any)
         return;
@@ -452,7 +485,7 @@ int im_files_replace(struct im_slot *is, struct wk_txn *txn, const struct im_cha
     int rc = links_load(&l);
 
     if (rc == WKIM_OK)
-        rc = links_follow_payload(&l, ch, r, origin);
+        rc = links_follow_message(&l, ch, r, origin);
     return links_finish(&l, rc, r->version);
 }
 

@@ -1,8 +1,8 @@
 /* Which messages carry which files (file_records.h has the rows).
  *
- * A message carries a file if its payload has the id when it is sent, edited or imported, and it is
- * from the uploader or the back-end.  Messages are removed by number, without being read, so a
- * second table lists the files by message.  A file ends with the last message that carries it.
+ * A message carries a file if its payload or its file_ids have the id when it is sent, edited or
+ * imported, and it is from the uploader or the back-end.  Messages are removed by number, without
+ * being read, so a second table lists the files by message.  A file ends with its last message.
  *
  * A payload without an id of its own channel costs one pass over its bytes, and no read. */
 #ifndef WK_IM_CHANNEL_FILE_LINKS_H
@@ -25,6 +25,9 @@ enum im_origin {
 bool im_file_id_next(wkim_slice *text, uint8_t id[IM_FILE_ID_BYTES]);
 /* Whether the message has the id, and is not recalled. */
 bool im_file_is_named(wkim_slice id, const struct wk_record *r);
+
+/* What the leader sets the time_in_doubt of a send or an edit to. */
+bool im_files_doubt_time(const struct im *im, wkim_slice payload, wkim_slice file_ids);
 
 /* One file in a row of IM_TABLE_MESSAGE_FILES. */
 struct im_message_file {

@@ -248,9 +248,33 @@ static int records_count(struct im_slot *is, struct wk_txn *txn, const struct im
     return rc;
 }
 
-static bool records_is_doomed(const struct im_file *f)
+enum { NO_RECORD, STRAY = IM_FILE_ERASED + 1 };
+#define TO(state) (1U << IM_FILE_##state)
+/* An import brings a record in any state, but only a message makes it CARRIED. */
+#define TO_IMPORTED (TO(UPLOADED) | TO(DECLARED) | TO(ENDED) | TO_REMOVED | TO(DELETED))
+#define TO_REMOVED (TO(DELETING) | TO(ERASED)) /* by its id, or with its uploader */
+
+/* The states that each state may change to.  A record may also change and keep its state. */
+static const unsigned moves[] = {
+    [NO_RECORD] = TO_IMPORTED,
+    [STRAY] = TO_IMPORTED,
+    [IM_FILE_UPLOADED] = TO(CARRIED) | TO_REMOVED,
+    [IM_FILE_DECLARED] = TO(CARRIED) | TO(ENDED) | TO_REMOVED,
+    [IM_FILE_CARRIED] = TO(ENDED) | TO_REMOVED,
+    [IM_FILE_ENDED] = TO(CARRIED) | TO_REMOVED, /* back only for a message from before its end */
+    [IM_FILE_ERASED] = TO(DELETING),
+    [IM_FILE_DELETING] = TO(DELETED) | 1U << NO_RECORD,
+    [IM_FILE_DELETED] = 1U << NO_RECORD,
+};
+
+static bool records_may_move(const struct im_file *before, const struct im_file *after)
 {
-    return f->state == IM_FILE_DELETING || f->state == IM_FILE_DELETED;
+    const unsigned to = after ? after->state : NO_RECORD;
+    unsigned from = before ? before->state : NO_RECORD;
+
+    if (from == IM_FILE_UPLOADED && im_file_is_stray(before))
+        from = STRAY;
+    return (before && from == to) || moves[from] & 1U << to;
 }
 
 int im_file_save(struct im_slot *is, struct wk_txn *txn, wkim_slice id,
@@ -258,9 +282,7 @@ int im_file_save(struct im_slot *is, struct wk_txn *txn, wkim_slice id,
 {
     struct wk_buf row = WK_BUF_INIT;
 
-    WK_ASSERT(im_is_file_id(id) && (before || after));
-    WK_ASSERT(after || records_is_doomed(before));
-    WK_ASSERT(!before || !after || !records_is_doomed(before) || records_is_doomed(after));
+    WK_ASSERT(im_is_file_id(id) && records_may_move(before, after));
     if (before) {
         const struct im_file_entry old = im_file_entry_of(id, before);
 

@@ -11,7 +11,8 @@
  *   FILE_TOTALS    (empty)                     im_file_totals
  *
  * Whatever depends on a clock or on the configuration waits in a queue.  The leader finds what is
- * due there (message/file_due.c), and puts its decisions into the log as steps:
+ * due there (message/file_due.c), and puts its decisions into the log as steps.  The table `moves`
+ * in file_records.c has all changes of a state, and im_file_save checks each.  The usual way is:
  *
  *   UPLOADED, DECLARED -> CARRIED -> ENDED -> DELETING -> DELETED -> (no record)
  *

@@ -27,8 +27,13 @@ struct search {
 
 /* ---- files without a record ------------------------------------------------------------------ */
 
-/* Looks for the last part only, since JSON may escape the slashes.  A hidden message that the
- * uploader has recalled may have carried it. */
+/* Looks for the last part only, since JSON may escape the slashes. */
+static bool files_text_has(wkim_slice text, wkim_slice id)
+{
+    return text.n && memmem(text.p, text.n, id.p + IM_FILE_RANDOM_AT, IM_FILE_PART);
+}
+
+/* A hidden message that the uploader has recalled may have carried the file. */
 static int files_match(void *arg, uint64_t seq, wkim_slice record)
 {
     struct search *s = arg;
@@ -42,8 +47,7 @@ static int files_match(void *arg, uint64_t seq, wkim_slice record)
         return 0;
     if (r.revoker.n)
         return !s->uploader_only && im_file_is_uploader(s->id, r.from_uid) ? FOUND : 0;
-    if (!r.payload.n ||
-        !memmem(r.payload.p, r.payload.n, s->id.p + IM_FILE_RANDOM_AT, IM_FILE_PART))
+    if (!files_text_has(r.payload, s->id) && !files_text_has(r.file_ids, s->id))
         return 0;
     return !s->uploader_only || im_file_is_uploader(s->id, r.from_uid) ? FOUND : 0;
 }

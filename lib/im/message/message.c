@@ -91,13 +91,15 @@ static bool message_was_sent_with(const struct wk_record *old, wkim_slice payloa
     return wk_slice_eq(old->original_digest, wk_slice(digest, sizeof(digest)));
 }
 
-/* The search must end at the same message whether or not the store shows an edit yet. */
+/* The search must end at the same message whether or not the store shows an edit yet.  So listed
+ * files, which an edit replaces without a trace, never count. */
 static size_t message_size_as_sent(struct wk_record edited)
 {
     struct wk_cursor digest = wk_cursor(edited.original_digest);
 
-    edited.version = 0;
-    edited.payload.n = wk_cursor_u32(&digest);
+    if (edited.version)
+        edited.payload.n = wk_cursor_u32(&digest);
+    edited.version = edited.file_ids.n = 0;
     return wk_record_size(&edited);
 }
 
@@ -106,7 +108,7 @@ static bool message_is_same(struct known *k, wkim_slice record)
     struct wk_record old;
     const bool valid = wk_record_decode(&old, record) == WKIM_OK;
 
-    k->compared += valid && old.version ? message_size_as_sent(old) : record.n;
+    k->compared += valid ? message_size_as_sent(old) : record.n;
     if (!valid || !wk_slice_eq(old.client_msg_no, k->r->client_msg_no) ||
         !wk_slice_eq(old.from_uid, k->r->from_uid) || !message_was_sent_with(&old, k->r->payload))
         return false;
@@ -300,6 +302,8 @@ static void message_mark(struct im_slot *is, const struct im_channel *ch, uint8_
     request[0] = message_leader_bits(is, h->bits, r, known);
     if (ch->row.open && !to_list)
         request[0] &= (uint8_t)~IM_SEND_OFFLINE;
+    if (im_files_doubt_time(is->im, r->payload, r->file_ids))
+        request[h->record.p - request] |= WK_RECORD_TIME_IN_DOUBT;
     const bool push = im_pending_wanted(is->im, IM_PENDING_PUSH) && message_calls_for_attention(r);
     const bool deferred = message_open_stream(is, r, push);
     if ((push && !deferred) != h->push)

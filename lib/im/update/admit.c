@@ -2,6 +2,7 @@
 #include "im/update/update.h"
 #include "im/access_requests.h"
 #include "im/actor.h"
+#include "im/channel/file_links.h"
 #include "im/channel/channel.h"
 #include "im/channel/mention.h"
 #include "im/channel/pins.h"
@@ -273,6 +274,8 @@ static int admit_found(struct lookup *l)
         return rc;
     }
     l->u.now_ms = im_wall_ms(l->is->im);
+    if (l->waiting->op == IM_EDIT)
+        l->u.time_in_doubt = im_files_doubt_time(l->is->im, l->u.payload, l->u.file_ids);
     if (l->waiting->op == IM_REACT)
         l->u.any_spelling = true;
     /* Otherwise the client_msg_no could be that of somebody else's stream. */

@@ -128,6 +128,11 @@ static int apply_replace(struct change *x)
     m->version++;
     m->updated_ms = x->u.now_ms;
     m->payload = x->u.payload;
+    m->time_in_doubt = x->u.time_in_doubt;
+    if (m->revoker.n || wk_slice_eq(x->u.file_ids, WK_LIT(" ")))
+        m->file_ids = WK_LIT("");
+    else if (x->u.file_ids.n)
+        m->file_ids = x->u.file_ids;
     const struct im_update hint = { .key = x->u.key,
                                     .uid = WK_LIT(WKIM_SYSTEM_UID),
                                     .message_id = (uint64_t)m->message_id,
@@ -147,12 +152,12 @@ static int apply_replace(struct change *x)
 static int apply_edit(struct change *x)
 {
     const uint64_t version = htobe64(x->u.version);
-    const wkim_slice parts[] = { wk_slice(&version, sizeof(version)), x->u.payload };
+    const wkim_slice parts[] = { wk_slice(&version, sizeof(version)), x->u.payload, x->u.file_ids };
     const size_t older = (size_t)(EDITS_KEPT - 1) * EDIT_BYTES;
     struct wk_record *m = &x->message;
     uint8_t id[32], request[32];
 
-    wk_hmac_sha256(request, x->u.uid, parts, 2);
+    wk_hmac_sha256(request, x->u.uid, parts, x->u.file_ids.n ? 3 : 2);
     /* Without an id the request identifies itself, so it can be repeated after a leader change. */
     const wkim_slice name =
         x->u.request_id.n ? x->u.request_id : wk_slice(request, sizeof(request));

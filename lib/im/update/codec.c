@@ -33,7 +33,7 @@ const char *im_update_refusal_name(uint64_t refusal)
 int im_update_parse(struct im_update *out, wkim_slice in)
 {
     return im_update_decode(out, in) != WKIM_OK || out->request_id.n > WKIM_REQUEST_ID_BYTES_MAX ||
-                   out->payload.n > WKIM_EDIT_BYTES_MAX
+                   out->payload.n > WKIM_EDIT_BYTES_MAX || out->file_ids.n > UINT16_MAX
                ? WKIM_EPROTO
                : WKIM_OK;
 }

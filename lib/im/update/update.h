@@ -27,6 +27,8 @@ enum im_update_flag {
     X(u64, epoch /* EDIT, REVOKE */, checked /* others: as in struct im_check; not in the log */) \
     X(u64, window_ms /* EDIT, REVOKE */, last_seq /* REACTION_COUNTS */, page_size) \
     X(u8, flags) \
+    X(tag1_str, file_ids /* EDIT from level 9, as in a record; a blank alone lists none */) \
+    X(tag2, time_in_doubt /* EDIT: set by the leader from level 9 */) \
     X(str, request_id /* EDIT, REVOKE */, emoji) \
     X(bytes, payload /* EDIT, REVOKE */, cursor /* UPDATES */, after_uid /* REACTION_USERS */, \
       stale_pins /* PIN: (u64 seq)* of pins that the leader found without a message */)

@@ -102,14 +102,15 @@ static int export_message(void *arg, uint64_t seq, wkim_slice record)
     }
     /* The record stays for the rows that name its number, and the importing node deletes it. */
     if (export_has_expired(e, &r))
-        r.payload = WK_LIT("");
+        r.payload = r.file_ids = WK_LIT("");
     const struct wk_item item = {
         .kind = WK_ITEM_MESSAGE, .channel_type = r.channel_type, .channel_id = r.channel_id,
         .seq = seq, .message_id = r.message_id, .from_uid = r.from_uid, .flags = r.flags,
         .setting = r.setting, .timestamp_ms = r.timestamp_ms, .expire_s = r.expire_s,
         .client_seq = r.client_seq, .client_msg_no = r.client_msg_no, .topic = r.topic,
         .stream_no = r.stream_no, .payload = r.payload, .version = r.version,
-        .updated_ms = r.updated_ms, .revoker = r.revoker, .original_digest = r.original_digest
+        .updated_ms = r.updated_ms, .revoker = r.revoker, .original_digest = r.original_digest,
+        .file_ids = r.file_ids
     };
     const int rc = e->log_due ? export_put(e, &e->log) : WKIM_OK;
     e->log_due = false;

@@ -111,8 +111,8 @@ const char *import_judge(const struct wk_item *item)
         item->version > INT64_MAX || (item->revoker.n && !item->version))
         return "its version, revoker or original_digest is invalid";
     if (item->client_msg_no.n > UINT16_MAX || item->topic.n > UINT16_MAX ||
-        item->stream_no.n > UINT16_MAX)
-        return "client_msg_no, stream_no or topic is too long";
+        item->stream_no.n > UINT16_MAX || item->file_ids.n > UINT16_MAX)
+        return "client_msg_no, stream_no, file_ids or topic is too long";
     return item->payload.n > ROW_BYTES_MAX - 4 * UINT16_MAX ? "the payload is too long" : NULL;
 }
 
@@ -266,9 +266,12 @@ static int import_message(struct importing *i, const struct wk_item *item)
                            .updated_ms = item->updated_ms,
                            .revoker = item->revoker,
                            .original_digest = item->original_digest,
+                           .file_ids = item->file_ids,
                            .payload = item->payload };
     const bool expired = im_expired(NULL, &r, i->now_ms);
 
+    if (r.file_ids.n && i->node && wk_api_require_level(i->node, WK_LEVEL_9, "file_ids") != WKIM_OK)
+        return WKIM_EUNSUPPORTED;
     if (import_note_files(i, item) != WKIM_OK)
         return WKIM_ENOMEM;
     if (item->seq <= i->log_have && i->node)

@@ -1,4 +1,5 @@
 /* The calls of wkim/update.h. */
+#include "node/file_ids.h"
 #include "node/api/target.h"
 #include <stdio.h>
 #include <wkim/access.h>
@@ -202,12 +203,23 @@ static bool update_is_anonymous(uint16_t op, const struct im_update *u, bool not
            !(u->flags & IM_UPDATE_ENFORCE) && !(notify_cmd && u->key.type == WKIM_CHANNEL_PERSON);
 }
 
-/* u.key has the channel's name as the user gives it. */
-static int update_start(wkim_node *n, uint16_t op, struct im_update u, bool notify_cmd,
+/* Appends the file_ids of the request, if the edit changes them. */
+static int update_put_files(struct wk_buf *out, const struct wk_api_target *t, const wkim_edit *e)
+{
+    if (!e->n_file_ids && !e->clear_file_ids)
+        return WKIM_OK;
+    if (!e->n_file_ids)
+        wk_buf_u8(out, ' ');
+    return wk_file_ids_put(out, t->node, &t->key, e->file_ids, e->n_file_ids);
+}
+
+/* u.key has the channel's name as the user gives it.  e is NULL unless it edits or recalls. */
+static int update_start(wkim_node *n, uint16_t op, struct im_update u, const wkim_edit *e,
                         wkim_queue *q, uint64_t tag)
 {
+    const bool notify_cmd = e && e->notify_cmd;
     const bool anonymous = update_is_anonymous(op, &u, notify_cmd);
-    struct wk_buf command = WK_BUF_INIT;
+    struct wk_buf command = WK_BUF_INIT, files = WK_BUF_INIT;
     struct wk_api_target t;
     int rc = wk_api_started(n);
 
@@ -217,6 +229,13 @@ static int update_start(wkim_node *n, uint16_t op, struct im_update u, bool noti
         rc = wk_api_target(&t, n, u.key.type, u.key.id, u.uid);
     if (rc != WKIM_OK)
         return rc;
+    if (op == IM_EDIT && (rc = update_put_files(&files, &t, e)) != WKIM_OK) {
+        wk_buf_fini(&files);
+        wk_buf_fini(&t.id);
+        wk_buf_fini(&t.request);
+        return rc;
+    }
+    u.file_ids = wk_buf_slice(&files);
     if (notify_cmd)
         wk_notify_cmd_target(&command, u.key.type, u.key.id, u.uid);
     u.key = t.key;
@@ -224,12 +243,13 @@ static int update_start(wkim_node *n, uint16_t op, struct im_update u, bool noti
     u.now_ms = wk_clock_wall_ms(n->clock);
     const bool staged = update_is_staged(op, &u);
     im_update_encode(&t.request, &u);
+    wk_buf_fini(&files);
     return update_submit(&t, op, staged, &command, q, tag);
 }
 
 static int update_send(wkim_node *n, uint16_t op, struct im_update u, wkim_queue *q, uint64_t tag)
 {
-    return update_start(n, op, u, false, q, tag);
+    return update_start(n, op, u, NULL, q, tag);
 }
 
 static int update_replace(wkim_node *n, uint16_t op, const wkim_edit *given, wkim_queue *q,
@@ -255,7 +275,7 @@ static int update_replace(wkim_node *n, uint16_t op, const wkim_edit *given, wki
                                                     (e.check_epoch ? IM_UPDATE_CHECK_EPOCH : 0)),
                                  .request_id = e.request_id,
                                  .payload = e.payload.n ? e.payload : WK_LIT(PLACEHOLDER) };
-    return update_start(n, op, u, e.notify_cmd != 0, q, tag);
+    return update_start(n, op, u, &e, q, tag);
 }
 
 int wkim_message_edit(wkim_node *n, const wkim_edit *e, wkim_queue *q, uint64_t tag)

@@ -194,7 +194,8 @@ static void every_spelling_of_buttons_is_found(void **state)
         "{'type':1,'content':'{\\'buttons\\':[]}'}",
         "{'type':1,'buttons':null}",
         "{'type':1,'reply':{'payload':{'buttons':[]}}}",
-        "{'type':101,'button':[],'mouse_buttons':3,'__proto__':{}}",
+        "{'type':101,'button':[],'mouse_buttons':3}",
+        "{'type':101,'__proto__':{}}",
     };
     char payload[256];
     (void)state;

@@ -22,7 +22,8 @@ RUN env ${NPM_REGISTRY:+npm_config_registry=$NPM_REGISTRY} make -C /src deb
 FROM base
 # The ids are fixed, so that a volume fits every version of the image.
 # The server must be able to pass through root's home, where WuKongIM deployments mount their volume.
-# wkim-from-v3 and wkim-convert need Python, wkim-convert --zone needs tzdata, and wkim-backup --restic needs restic.
+# wkim-restore, wkim-from-v3 and wkim-convert need Python,
+# wkim-convert --zone needs tzdata, and wkim-backup --restic needs restic.
 RUN groupadd --gid 10001 wkim && \
     useradd --uid 10001 --gid wkim --home-dir /var/lib/wkim --shell /usr/sbin/nologin wkim && \
     apt-get update --error-on=any && \
@@ -31,6 +32,7 @@ RUN groupadd --gid 10001 wkim && \
     chmod 711 /root
 COPY --from=build /src/build/deb/wkim-server_*.deb /tmp/
 COPY --from=build /src/pkgconfig/entrypoint.sh /usr/local/bin/wkim-server
+COPY --from=build /src/pkgconfig/restore.py /usr/bin/wkim-restore
 # wkim-setup is removed, because it sets up a machine with systemd.
 # The packaged wk.yaml is emptied, so that any file with content is the operator's.
 # Every --user may pass through the volume's folder, so that the entry point can see that it holds nothing.
@@ -40,10 +42,11 @@ RUN apt-get update --error-on=any && \
     rm -rf /var/lib/apt/lists/* /tmp/*.deb /usr/bin/wkim-setup && \
     truncate -s 0 /etc/wkim/wk.yaml && \
     chmod 751 /var/lib/wkim && \
-    chmod 755 /usr/local/bin/wkim-server && \
+    chmod 755 /usr/local/bin/wkim-server /usr/bin/wkim-restore && \
     ln -s wkim-server /usr/local/bin/wkim-backup && \
     ln -s wkim-server /usr/local/bin/wkim-compare && \
     ln -s wkim-server /usr/local/bin/wkim-convert && \
+    ln -s wkim-server /usr/local/bin/wkim-restore && \
     ln -s wkim-server /usr/local/bin/wkim-from-v3
 ENV HOME=/var/lib/wkim
 WORKDIR /home

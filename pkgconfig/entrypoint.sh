@@ -18,12 +18,12 @@ keeps_files() { [ "$command" = server ] && [ -n "$files" ] && [ -z "$(setting fi
 # Finds the command, and the arguments that say which directories it uses.
 read_arguments() {
     local flag value
-    config='' overrides=() words=() out='' data_option='' online='' dry_run='' listen=''
+    config='' overrides=() words=() out='' data_option='' online='' dry_run='' listen='' newest=''
     while [ $# -gt 0 ]; do
         flag=${1%%=*} value=${1#*=}
         case ${1,,} in
             --) break ;;
-            -c | --config | --set | --join | --listen | --mode | --out | --data | --from-v2 | --since | --skip-seq | --timeout)
+            -c | --config | --set | --join | --listen | --mode | --out | --data | --from-v2 | --since | --skip-seq | --timeout | --failed)
                 value=${2:-}
                 [ $# = 1 ] || shift ;;
             -?*) ;;
@@ -37,6 +37,7 @@ read_arguments() {
             --data) data_option=$value ;;
             --online) online=1 ;;
             --dry-run) dry_run=1 ;;
+            --newest) newest=1 ;;
         esac
         shift
     done
@@ -169,7 +170,7 @@ choose_user() {
     # These commands use old data, backups and bundles in mounts that belong to root or to a user of the
     # host. They keep root's access to files, so that those mounts need not change their owner.
     case $command in
-        import | export | restore | check-backup | wkim-backup | wkim-from-v3 | wkim-convert)
+        import | export | restore | check-backup | wkim-backup | wkim-restore | wkim-from-v3 | wkim-convert)
             if "${as_user[@]}" "${keep_access[@]}" true 2>/dev/null; then
                 as_user+=("${keep_access[@]}")
             fi ;;
@@ -180,12 +181,12 @@ choose_user() {
 result_path() {
     [ -z "$dry_run" ] || return 0
     case $command in
-        server | import) echo "$data" ;;
+        server | import | wkim-restore) echo "$data" ;;
         restore) [ -n "$online" ] || echo "${data_option:-$data}" ;;
         dev) echo "$root" ;;
         init | export | wkim-from-v3 | wkim-convert) echo "$out" ;;
         backup) [ "${words[1]:-}" = - ] || setting backup.dir ;;
-        wkim-backup) echo "${words[0]:-}" ;;
+        wkim-backup) [ -n "$newest" ] || echo "${words[0]:-}" ;;
     esac
 }
 
@@ -202,16 +203,30 @@ warn_if_not_kept() {
     export WKIM_NOT_KEPT=$path
 }
 
+# wkim-restore has moved the data aside, and has not yet replaced it. Only its own commands may reach the server.
+keep_closed() {
+    local key address reason="a restore has not finished: repeat it (docs/operations/deployment.md#if-a-restore-fails)"
+    case $command in
+        status | backup | wkim-backup) [ -n "$newest" ] || { warn "$reason" && exit 1; } ;;
+        server)
+            warn "the server listens only inside its container, because $reason"
+            for key in addr tlsAddr wsAddr wssAddr httpAddr manager.addr demo.addr clientApi.addr; do
+                address=$(setting $key)
+                [[ ! $address =~ ^([a-z]+://)?.*(:[0-9]+.*)$ ]] || closed+=(--set "$key=${BASH_REMATCH[1]}127.0.0.1${BASH_REMATCH[2]}")
+            done ;;
+    esac
+}
+
 program=${0##*/}
 case ${1:-} in
-    wkim-server | wkim-backup | wkim-from-v3 | wkim-convert | wkim-compare | wkim-capacity | wkload) program=$1 && shift ;;
+    wkim-server | wkim-backup | wkim-restore | wkim-from-v3 | wkim-convert | wkim-compare | wkim-capacity | wkload) program=$1 && shift ;;
 esac
 read_running_server
 read_arguments "$@"
 command=$program
 [ "$program" != wkim-server ] || command=${words[0]:-server}
 
-as_user=() options=() settings='' root='' data='' files=''
+as_user=() options=() closed=() settings='' root='' data='' files=''
 [ "$(id -u)" != 0 ] || choose_user
 volume=${own%/*}
 if [ -d $compatible ] && in_volume $compatible; then volume=$compatible; fi
@@ -219,11 +234,12 @@ if [ "$command" = dev ]; then
     [ "$(id -u)" != 0 ] || own_directories
     read_dev_settings
 else
-    [[ $program != wkim-server && $program != wkim-backup ]] || read_settings
+    [[ ! $program =~ ^wkim-(server|backup|restore)$ ]] || read_settings
     # A development server would refuse a folder in which a command beside it has made anything first.
     [ "$(id -u)" != 0 ] || [ "$server_command" = dev ] || own_directories
 fi
 [ "$command" != init ] || place_new_config
+[ -z "$root" ] || [ ! -e "$root/RESTORE_PENDING" ] || keep_closed
 if [[ $command =~ ^(dev|init)$ && -z $listen ]]; then
     warn "ports on the container's loopback cannot be published: to publish them, add --listen 0.0.0.0"
 fi
@@ -231,10 +247,5 @@ if keeps_files; then (warn_if_not_kept "$files"); fi
 result=$(result_path)
 [ -z "$result" ] || warn_if_not_kept "$result"
 
-# Our options come before the caller's, which therefore win. wkim-backup takes them after DIR KEEP or --restic.
-before=0
-if [ "$program" = wkim-backup ]; then
-    if [ "${1:-}" = --restic ]; then before=1; else before=2; fi
-    [ $# -ge $before ] || options=()
-fi
-exec "${as_user[@]}" "/usr/bin/$program" "${@:1:before}" "${options[@]}" "${@:before+1}"
+# Our options come before the caller's, which therefore win, except over those that keep the server closed.
+exec "${as_user[@]}" "/usr/bin/$program" "${options[@]}" "$@" "${closed[@]}"

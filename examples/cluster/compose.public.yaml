@@ -19,13 +19,18 @@ x-node: &node
     WK_FILES_PUBLICURL: ${CLIENT_API_URL:-}
     WK_MANAGERTOKEN: ${MANAGER_TOKEN:?set it to a random secret}
     WK_CLUSTER_JOINTOKEN: ${JOIN_TOKEN:?set it to a random secret}
+    # The old values, while you change the tokens.
+    WK_PREVIOUSMANAGERTOKEN: ${PREVIOUS_MANAGER_TOKEN:-}
+    WK_CLUSTER_PREVIOUSJOINTOKEN: ${PREVIOUS_JOIN_TOKEN:-}
     WK_EXTERNAL_TCPADDR: ${PUBLIC_HOST:?set it to the name that clients connect to}:15100
     # The example's proxy, and the network's gateway, from which a TLS proxy on the host reaches it.
     WK_PROXYPROTOCOL_TRUSTED: ${SUBNET:-172.29.51}.2 ${SUBNET:-172.29.51}.1
   volumes: ["files:/var/lib/wkim-files"]  # the attachments, shared by all nodes
 
 services:
-  node1: *node
+  node1:
+    <<: *node
+    env_file: [{path: restic.env, required: false}]  # for wkim-backup --restic
   node2: *node
   node3: *node
   nginx:

@@ -5,7 +5,7 @@ capabilities, so only its volumes outlast it. The real Compose reads the example
 does not use are errors. A container with -p has a network of its own, and a relay for each published port,
 which comes from the network's gateway. Two running containers cannot have the same fixed address. Like a newly
 installed Docker, `network inspect` reports no gateway.
-ENGINE_DIR holds the state, and ENGINE_IMAGE is the folder of the image's files.
+ENGINE_DIR holds the state, and ENGINE_IMAGE is the folder of the image's files, or its layers with colons between them.
 With ENGINE_SLOW, a new container stands still until the first `exec` has ended, like a server that starts slowly."""
 
 import argparse
@@ -52,7 +52,7 @@ def container(files, config, layer, mounts, command, user="0:0", read_only=False
 
 def fill_volume(files, target, volume):
     """Docker gives an empty volume the files, owner and mode that its mount point has in the image."""
-    source = Path(files, target.partition(":")[0][1:])
+    source = Path(files.split(":")[0], target.partition(":")[0][1:])
     if source.is_dir() and not any(volume.iterdir()):
         run("cp", "-a", f"{source}/.", volume)
     return volume
@@ -72,6 +72,15 @@ class Engine:
         self.dir, self.files = Path(os.environ["ENGINE_DIR"]), os.environ["ENGINE_IMAGE"]
         self.image = json.loads((self.dir / "image.json").read_text())
 
+    def files_of(self, image: str) -> str:
+        if image == "localhost/wkim":
+            return self.files
+        file = self.dir / f"{image.replace('/', '-')}.tag"
+        return file.read_text() if file.exists() else sys.exit(f"no such image: {image}")
+
+    def tag(self, image: str, name: str) -> None:
+        (self.dir / f"{name.replace('/', '-')}.tag").write_text(self.files_of(image))
+
     def volume(self, name, target):
         path = self.dir / "volumes" / name / "_data"
         path.mkdir(parents=True, exist_ok=True)
@@ -85,16 +94,18 @@ class Engine:
         file.write_text((self.dir / "hosts").read_text() + "".join(f"{address}\t{name}\n" for name, address in entries))
         return file
 
-    def command_line(self, options, command, env=(), volumes=(), network=()):
+    def command_line(self, image, options, command, env=(), volumes=(), network=()):
         mounts = {"/etc/hosts": self.hosts_file(options.add_host)}
         for entry in *volumes, *options.v:
             source, target = entry.split(":", 1)
+            if "/" in source and not Path(source).exists():
+                Path(source).mkdir()
             mounts[target] = Path(source) if "/" in source else self.volume(source, target)
         for target in self.image["Volumes"].keys() - mounts.keys():
             mounts[target] = self.volume(secrets.token_hex(32), target)
         variables = [*self.image["Env"], "WK_CLUSTER_SLOTCOUNT=8", *env, *options.e]
         command = [*(options.entrypoint or self.image["Entrypoint"]), *command]
-        setup, command = container(self.files, self.image, Path(tempfile.mkdtemp(dir=self.dir)), mounts, command)
+        setup, command = container(self.files_of(image), self.image, Path(tempfile.mkdtemp(dir=self.dir)), mounts, command)
         return [*network, *isolated(setup, command, dict(entry.split("=", 1) for entry in variables))]
 
     def state(self, name):
@@ -141,6 +152,8 @@ class Engine:
 
     def publish(self, name: str, ports: list[str]) -> list[str]:
         """Returns the prefix of a command in a new network, of which only these ports reach the machine's."""
+        for network in Path("/run/netns").glob(f"{name}-2[0-9][0-9]"):  # The relays of a removed container still run.
+            return ["nsenter", f"--net={network}"]
         source = gateway()
         address = f"{source.rsplit('.', 1)[0]}.{200 + len(list(Path('/run/netns').glob('*')))}"
         run("ip", "address", "replace", f"{source}/24", "dev", "hosts")
@@ -160,10 +173,9 @@ class Engine:
             return isolated(*proxy_command(service, self.dir / name), {"PATH": PATH})
         volumes = []
         for volume in service["volumes"]:
-            if is_bind := volume["type"] == "bind":
-                Path(volume["source"]).mkdir(exist_ok=True)
+            is_bind = volume["type"] == "bind"
             volumes.append(f"{volume['source'] if is_bind else project['volumes'][volume['source']]['name']}:{volume['target']}")
-        return self.command_line(options, command, variables_of(service), volumes, self.network(name, address_of(service)))
+        return self.command_line(service["image"], options, command, variables_of(service), volumes, self.network(name, address_of(service)))
 
     def up(self, project, options):
         services = project["services"]
@@ -205,7 +217,7 @@ def variables_of(service):
 
 def parse(arguments):
     parser = argparse.ArgumentParser(prog="docker", allow_abbrev=False)
-    for flag in "-d", "-T", "--rm", "--wait", "--no-deps", "--force-recreate", "--no-recreate":
+    for flag in "-d", "-i", "-T", "--rm", "--wait", "--no-deps", "--force-recreate", "--no-recreate":
         parser.add_argument(flag, action="store_true")
     for option in "-e", "-v", "-p", "-t", "--name", "--entrypoint", "--add-host":
         parser.add_argument(option, action="append", default=[])
@@ -229,7 +241,14 @@ def main(arguments):
         return engine.stop(*words)
     if verb in ("start", "restart"):
         engine.stop(*(words if verb == "restart" else ()))
-        return engine.pid(words[0]) or engine.start(words[0], engine.state(words[0])["command_line"])
+        for name in words:
+            if not engine.pid(name):
+                engine.start(name, engine.state(name)["command_line"], engine.state(name)["settings"])
+        return None
+    if verb == "tag":
+        return engine.tag(*words)
+    if verb == "rm":
+        return sys.exit("the container is running") if engine.pid(words[0]) else (engine.dir / f"{words[0]}.json").unlink()
     if verb == "up":
         return engine.up(compose_config(*files), options)
     if verb == "exec":
@@ -241,9 +260,9 @@ def main(arguments):
     elif verb == "run" and is_compose:
         line = engine.service_line(compose_config(*files), words[0], options, words[1:])
     else:
-        assert verb == "run" and words[0] == "localhost/wkim", arguments
+        assert verb == "run", arguments
         network = engine.publish(options.name[0], options.p) if options.p else ()
-        line = engine.command_line(options, words[1:], network=network)
+        line = engine.command_line(words[0], options, words[1:], network=network)
     if options.d:
         return engine.start(options.name[0], line)
     os.execvp(line[0], line)

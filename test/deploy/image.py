@@ -1,6 +1,7 @@
-"""The files and settings of the image that build_image.sh built."""
+"""The files and settings of the image that build_image.sh built, or of a stand-in that needs no build."""
 
 import json
+import os
 import tempfile
 from pathlib import Path
 
@@ -8,6 +9,21 @@ from hosts import ROOT, HostsTest, run
 
 STORE = ROOT / "build/image"
 BUILDAH = ["buildah", "--storage-driver=vfs", f"--root={STORE}/storage", f"--runroot={STORE}/run"]
+# The stand-in is a layer over this machine's files, with what the Dockerfile adds to Debian. $1 is the server.
+LAYER = f"""
+mkdir -p usr/bin usr/local/bin etc/wkim var/lib/wkim root
+cp "$1" usr/bin/wkim-server
+cp {ROOT}/server/tools/wkim-backup usr/bin/
+cp {ROOT}/pkgconfig/restore.py usr/bin/wkim-restore
+install {ROOT}/pkgconfig/entrypoint.sh usr/local/bin/wkim-server
+for name in $(sed -n 's|.*ln -s wkim-server \\([^ ]*\\).*|\\1|p' {ROOT}/pkgconfig/Dockerfile); do ln -s wkim-server ".$name"; done
+printf 'root:x:0:0::/root:/bin/sh\\nwkim:x:10001:10001::/var/lib/wkim:/bin/false\\n' >etc/passwd
+printf 'root:x:0:\\nwkim:x:10001:\\n' >etc/group
+touch etc/wkim/wk.yaml
+chown 10001:10001 var/lib/wkim
+"""
+LAYER_CONFIG = {"Env": ["PATH=/usr/local/bin:/usr/sbin:/usr/bin:/sbin:/bin", "HOME=/var/lib/wkim"], "WorkingDir": "/home",
+                "Volumes": {"/var/lib/wkim": {}}, "Entrypoint": ["wkim-server"]}
 
 
 def unpack_version_2(name, folder):
@@ -18,8 +34,13 @@ def unpack_version_2(name, folder):
 
 
 class ImageTest(HostsTest):
+    uses_layer = "LAYER" in os.environ
+
     @classmethod
     def setUpClass(cls):
+        if cls.uses_layer:
+            cls.config = LAYER_CONFIG
+            return
         cls.config = json.loads(run(*BUILDAH, "inspect", "--type=image", "localhost/wkim"))["Docker"]["config"]
         cls.env = dict(entry.split("=", 1) for entry in cls.config["Env"])
         container = run(*BUILDAH, "from", "--pull-never", "localhost/wkim").strip()

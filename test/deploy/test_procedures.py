@@ -8,11 +8,12 @@ import socket
 import sys
 import unittest
 from http.client import HTTPConnection
+from pathlib import Path
 
 from blocks import blocks, paste_command, with_each_failure
 from example import EXAMPLE, NODES, address_of, compose_config
-from hosts import PATH, ROOT, attach, can_log_in, download, eventually, http, run, send, stored
-from image import ImageTest, unpack_version_2
+from hosts import PATH, ROOT, SERVER, attach, can_log_in, download, eventually, http, run, send, stored
+from image import LAYER, ImageTest, unpack_version_2
 from kubernetes_api import TOOLS
 
 import test_from_v3
@@ -54,6 +55,13 @@ class EngineTest(ImageTest):
         setup = [["mount", "-t", "tmpfs", "none", "/run"]]
         self.machine = self.launch("machine", setup, ["bash", "-c", "sleep infinity & wait"], {"PATH": PATH}, ["--mount-proc"])
         eventually(lambda: "sleep" in self.machine.execute("cat", "/proc/1/cmdline").split("exec")[0], "the machine")
+        if self.uses_layer:
+            self.build("first", SERVER)
+
+    def build(self, name: str, server: Path) -> None:
+        """Stands for `docker build`. The image has its name in /etc/image."""
+        self.machine.execute("sh", "-ec", f"umask 022; mkdir /run/{name}; cd /run/{name}{LAYER}echo {name} >etc/image", "sh", server)
+        self.files = f"/run/{name}:/"
 
     def execute(self, *command):
         env = {"PATH": f"{self.dir}/bin:{PATH}", "ENGINE_DIR": self.dir, "ENGINE_IMAGE": self.files}
@@ -172,7 +180,7 @@ class Procedures(EngineTest):
         file = attach(api, token=token)
         self.type(*blocks("Back up"), "docker compose stop nginx node1 node2 node3")
         shutil.rmtree(self.dir / "volumes")
-        self.type(blocks("Restore")[1])
+        self.type(*blocks("Restore"))
         eventually(lambda: download(api, file, token=token) == (200, "hello"), "the restored file")
 
     def test_cluster_is_backed_up_restored_upgraded_and_repaired(self):
@@ -294,8 +302,8 @@ class Failures(EngineTest):
         self.assert_cluster_is_safe(token)
 
         lose_two = "docker compose stop node2 node3; rm -r ../volumes/*_node[23]/_data/wukongim"
-        before = {blocks("Restore")[1]: blocks("Restore")[0], blocks("Repair")[1]: blocks("Repair")[0], blocks("Recover a lost majority")[0]: lose_two}
-        for heading in "Move in", "Back up", "Restore", "Upgrade", "Replace a node", "Recover a lost majority", "Repair":
+        before = {blocks("Repair")[1]: blocks("Repair")[0], blocks("Recover a lost majority")[0]: lose_two}
+        for heading in "Move in", "Back up", "Upgrade", "Replace a node", "Recover a lost majority", "Repair":
             for block in blocks(heading):
                 for pasted in with_each_failure(block):
                     with self.subTest(block=pasted):

@@ -17,7 +17,7 @@ spec:
   schedule: {{ quote .Values.backup.schedule }}
   concurrencyPolicy: Forbid
   {{- if (.Values.restore).from }}
-  # Backups of the empty cluster would prune the good ones.
+  # A backup of the empty cluster would become the newest one.
   suspend: true
   {{- end }}
   jobTemplate:

@@ -80,7 +80,7 @@ backup:
 # A Job that restores a backup into a new installation. The services stay closed until you clear `from`.
 restore:
   from: ""  # a folder or file on the backup volume, such as auto-2026-01-05T030000.000Z
-  skipSeq: 1000000
+  skipSeq: null  # for --skip-seq; by default, a million or more
 
 resources:
   requests: {cpu: 500m, memory: 1Gi}

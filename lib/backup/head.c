@@ -1,7 +1,8 @@
 /* What the head of a backup says about where its data comes from. */
+#include "backup/file.h"
+
 #include <endian.h>
 
-#include "backup/file.h"
 #include "base/hash.h"
 #include "base/mem.h"
 

@@ -28,7 +28,8 @@ def carry_out(args: argparse.Namespace) -> None:
     checks.machine()
     layout = Layout(Path(__file__).resolve().parent.parent)
     if args.command == "save-settings":
-        backups.save_settings(layout, State.load())  # It takes no lock, because a set-up waits for its first backup.
+        # It takes no lock, because a set-up waits for its first backup.
+        backups.begin_nightly_backup(layout, State.load())
         return
     system.lock(layout.share)
     plan = Plan(layout, State.load())

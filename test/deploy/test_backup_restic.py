@@ -19,6 +19,7 @@ from updates import User
 
 CHANNELS, ROUNDS, SIZE = 2000, 100, 1000
 WINDOW = 200
+FORGET = "restic forget --keep-last 1 --keep-tag wkim-last-copy"
 
 
 def payloads(seq):
@@ -51,7 +52,8 @@ class Restic(Backups, unittest.TestCase):
     def setUp(self) -> None:
         super().setUp()
         self.dir = Path(self.enterContext(tempfile.TemporaryDirectory(prefix="wkim-restic-")))
-        self.environment.update(HOME=str(self.dir), RESTIC_REPOSITORY=f"{self.dir}/repository", RESTIC_PASSWORD="test")
+        self.environment.update(HOME=str(self.dir), RESTIC_REPOSITORY=f"{self.dir}/repository", RESTIC_PASSWORD="test",
+                                TMPDIR=str(self.dir))
 
     def test_a_failed_backup_leaves_no_snapshot(self) -> None:
         idle = self.empty_node(2)
@@ -85,15 +87,48 @@ class Restic(Backups, unittest.TestCase):
         self.shell(node, f"restic {repository} restore latest --tag wkim-last-copy --include {folder}/{file} --target /")
         self.assertEqual((folder / file).read_bytes(), b"kept")
         self.shell(node, nightly)
-        self.assertEqual([each["tags"] for each in json.loads(self.shell(node, f"restic {repository} snapshots --json"))], [["nightly"]] * 2)
+        self.assertEqual([each["tags"] for each in json.loads(self.shell(node, f"restic {repository} snapshots --json"))], [["nightly"], ["nightly", "wkim-files"]])
 
     def test_a_host_without_the_folder_fetches_the_attachments(self) -> None:
         folder = self.dir / "files"
         cluster, ann, _ = start(self, in_folder(folder), count=1)
         file, node = ann.store(b"kept"), cluster.nodes[0]
-        self.shell(node, f"restic init; unshare -m sh -ec 'mount -t tmpfs none {folder}; wkim-backup --restic -c wk.json'")
+        self.shell(node, "restic init")
+        for container in "first", "second":
+            self.shell(node, f"unshare -mu sh -ec 'hostname {container}; mount -t tmpfs none {folder}; wkim-backup --restic -c wk.json'")
+        self.shell(node, FORGET)
+        self.assertEqual(len(json.loads(self.shell(node, "restic snapshots --json"))), 2)
         self.shell(node, f"restic restore latest --tag wkim-files --target {self.dir}/restored")
         self.assertEqual([each.read_bytes() for each in self.dir.glob(f"restored/**/{file}")], [b"kept"])
+
+    def test_the_last_backup_of_a_predecessor_is_never_forgotten(self) -> None:
+        nightly = f"wkim-backup --restic -c wk.json; {FORGET}"
+        cluster, ann, _ = start(self, in_folder(self.dir / "files"), count=1)
+        file = ann.store(b"kept")
+        User(cluster.nodes[0], "ann").send(json.dumps({"type": 8, "url": file}))
+        self.assertIn("1 messages, 1 attachments", self.shell(cluster.nodes[0], f"restic init; {nightly}"))
+        cluster.nodes[0].stop()
+
+        node = start(self, in_folder(self.dir / "empty"), count=1)[0].nodes[0]
+        self.shell(node, f"{nightly}; {nightly}")
+        last, files = json.loads(self.shell(node, "restic snapshots --json --tag wkim-predecessor"))
+        self.assertIn(file, self.shell(node, f"restic ls {files['id']}"))
+        self.assertIn(f"before that is {last['short_id']}", self.shell(node, "wkim-backup --newest --restic", 1))
+        srv.wait_for(lambda: last["short_id"] in json.dumps(node.call("GET", "/cluster/health")[1]))
+        self.shell(node, f"restic dump {last['id']} wkim | wk restore - --online --no-files; {nightly}")
+        self.assertEqual(json.loads(self.shell(node, "restic snapshots --json --tag wkim-predecessor")), [])
+
+    def test_a_killed_job_leaves_no_snapshot(self) -> None:
+        """This restic kills the job when the first bytes have come, and then reads to the end."""
+        node = self.empty_node(1).start()
+        self.ok(node, "/channel", channel_id="g0", channel_type=2, subscribers=["ann"])
+        self.send(node, 20, 200_000)
+        fatal = node.root / "bin/restic"
+        fatal.parent.mkdir()
+        fatal.write_text('#!/bin/sh\n[ "$1" != backup ] || { head -c 1 >/dev/null; kill -KILL $PPID; }\nPATH=${PATH#*:} exec restic "$@"\n')
+        fatal.chmod(0o755)
+        self.shell(node, "restic init; PATH=$PWD/bin:$PATH exec wkim-backup --restic -c wk.json", -9)
+        self.assertEqual(self.shell(node, "restic list snapshots"), "")
 
     def test_one_percent_more_messages_add_at_most_ten_percent(self):
         cluster = self.serve({"cluster": {"slotCount": 64}}, count=5)

@@ -184,7 +184,7 @@ class Chart(ChartTest):
         first, _ = self.start_pods(container, names)
         first.execute(*(word.replace("/backups", f"{self.dir}/backups") for word in job["command"]), env=env)
         eventually(lambda: send("http://10.245.0.11:5001", token=token) == 200, "the restored cluster")
-        self.assertEqual(stored("http://10.245.0.11:5001", token=token), 1_000_002)
+        self.assertGreaterEqual(stored("http://10.245.0.11:5001", token=token), 1_000_002)
         eventually(lambda: download("http://10.245.0.11:5001", file, token=token) == (200, "hello"), "the restored file")
 
         def closed():

@@ -241,7 +241,7 @@ class Image(ImageTest):
 
     def test_every_program_runs(self):
         for program in Path(self.files, "usr/bin").glob("wkim-*"):
-            usage = self.finish(64 if program.name == "wkim-backup" else 0, {OWN: self.volume()}, program.name, "--help")
+            usage = self.finish(0, {OWN: self.volume()}, program.name, "--help")
             self.assertIn("usage", usage)
 
     def test_classic_builder_and_mirror(self):

@@ -8,6 +8,7 @@ import os
 import re
 import shutil
 import socket
+import sys
 import unittest
 from pathlib import Path
 
@@ -16,8 +17,10 @@ from example import NODES
 from hosts import ROOT, SERVER, attach, download, eventually, http, send
 from test_procedures import PROXY, SINGLE, EngineTest, history
 
+sys.path.append(str(ROOT / "test/compat"))
+from releases import PREVIOUS
+
 LONG = bool(os.environ.get("LONG"))
-LAST_RELEASE = ROOT / "build/compat/1ccc7bde/build/wkim-server"
 STEPS = 12
 # Stands before the stand-in for Docker, and ends restore.sh at the call with the number $STEP. A command in a container
 # is killed while it works, if it takes so long. The engine finishes its own work, as Docker's daemon would.
@@ -83,9 +86,9 @@ class Single(Containers):
 
     def test_a_container_is_upgraded_and_rolled_back(self) -> None:
         if LONG:
-            self.build("previous", LAST_RELEASE)
-            self.machine.execute("cp", LAST_RELEASE.parents[1] / "server/tools/wkim-backup", "/run/previous/usr/bin/")
-            self.machine.execute("install", LAST_RELEASE.parents[1] / "pkgconfig/entrypoint.sh", "/run/previous/usr/local/bin/wkim-server")
+            self.build("previous", PREVIOUS.server)
+            self.machine.execute("cp", PREVIOUS.tree / "server/tools/wkim-backup", "/run/previous/usr/bin/")
+            self.machine.execute("install", PREVIOUS.tree / "pkgconfig/entrypoint.sh", "/run/previous/usr/local/bin/wkim-server")
         self.start()
         before = self.type("docker exec wkim cat /etc/image")
         keep, replace, finish = blocks("Upgrade a container")

@@ -21,8 +21,10 @@ from .system import USER, Failure
 
 SETTINGS = "wkim-settings.tar.gz"
 ENVIRONMENT = Path("/etc/wkim.env")
+# The unit only wants the volume, because a backup that systemd does not start could not report its failure.
 DROP_IN = """[Unit]
-RequiresMountsFor={volume}
+Wants={mounts}
+After={mounts}
 
 [Service]
 Environment=BACKUP_DIR={volume}/wkim
@@ -34,6 +36,15 @@ ExecStartPre=+{prefix}/bin/wkim-setup save-settings
 def complete_backups(volume: Path) -> list[Path]:
     """The newest is the last."""
     return sorted((volume / "wkim").glob("auto-????-??-??T??????.???Z"))
+
+
+def newest_backup(layout: Layout, volume: Path) -> Path:
+    """Refuses if that is of a cluster that began empty, and its predecessor's is there too."""
+    result = system.attempt(layout.server, "auto-backup", "--newest", volume / "wkim")
+    answer = result.stdout.strip()
+    if result.returncode != 0:
+        raise Failure(f"{answer.removeprefix('wkim-backup: ')}, as in `wkim-setup restore {volume}/wkim/NAME`")
+    return volume / "wkim" / Path(answer).name
 
 
 def check_owner(layout: Layout, state: State, volume: Path) -> None:
@@ -62,6 +73,16 @@ def save_settings(layout: Layout, state: State) -> None:
     for path in (*(LOCAL_UNITS / name for name in layout.units), node.RESTORE_GATE):
         saved.files.pop(path, None)
     saved.write(volume / SETTINGS, layout)
+
+
+def begin_nightly_backup(layout: Layout, state: State) -> None:
+    """After a failure here, wkim-backup does not run, so the node must hear of it in another way."""
+    try:
+        save_settings(layout, state)
+    except (Failure, OSError) as error:
+        reason = f"the settings cannot be saved: {error}".splitlines()[0]
+        system.attempt(layout.server, "auto-backup", "--failed", reason, "-c", layout.config, as_user=True, show=True)
+        raise
 
 
 def plan_backups(plan: Plan, config: Config) -> None:
@@ -100,7 +121,8 @@ def plan_backups(plan: Plan, config: Config) -> None:
             system.systemctl("start", "wkim-backup.service")
 
     plan.add(Phase.PREPARE, f"give {folder} to the user {USER}", prepare)
-    drop_in = DROP_IN.format(volume=volume, prefix=layout.prefix)
+    mounts = system.run("systemd-escape", "--path", "--suffix=mount", volume, *volume.parents[:-1]).strip()
+    drop_in = DROP_IN.format(mounts=mounts, volume=volume, prefix=layout.prefix)
     plan.file(LOCAL_UNITS / "wkim-backup.service.d/wkim-setup.conf", File(drop_in.encode(), 0o644))
     plan.service("wkim-backup.timer")
     now = ", and make a backup" if needs_backup else ""

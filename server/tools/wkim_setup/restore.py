@@ -115,7 +115,7 @@ def choose_backup(plan: Plan, volume: Path, source: Path) -> Path:
         return volume / "wkim" / str(progress["backup"])
     if not complete or (source != volume and source not in complete):
         raise Failure(f"there is no complete backup in {volume / 'wkim' if source == volume else source}")
-    backup = complete[-1] if source == volume else source
+    backup = backups.newest_backup(plan.layout, volume) if source == volume else source
     if progress.get("backup") != backup.name:
         plan.state.restore = {"backup": backup.name}
     return backup

@@ -11,11 +11,19 @@ import unittest
 import server as srv
 import test_file_dir
 import test_file_life
-from file_store import MIB, fetch, put, stored
+from file_store import MIB, fetch, put, stored, troubles
 from updates import User
 from visibility import erase
 
 LAST_SUCCESS = "wkim_backup_last_success_timestamp_seconds"
+
+
+def flip(path: pathlib.Path, at: int = 0) -> None:
+    """Changes one bit as a failing disk would, which leaves the file's times alone."""
+    before, data = path.stat(), bytearray(path.read_bytes())
+    data[at] ^= 1
+    path.write_bytes(data)
+    os.utime(path, ns=(before.st_atime_ns, before.st_mtime_ns))
 
 
 class WithBackups(test_file_dir.InFolder):
@@ -86,8 +94,7 @@ class Whole(WithBackups):
         last_copy = self.backups()[-1]
         self.assertEqual(self.server.post("/file/delete", {"file_id": deleted})[0], 200)
         srv.wait_for(lambda: not (self.folder / deleted).exists())
-        (self.folder / files[0]).write_bytes(b"lo")
-        for file in files[1:]:
+        for file in files:
             (self.folder / file).unlink()
         for _ in range(2):
             self.assertIn(f"kept {last_copy}, which has 21 attachments", self.run_tool("wkim-backup backups 1"))
@@ -288,6 +295,162 @@ class Successors(WithBackups):
         self.backups()[0].rename(self.dir / "backups/given-up")
         self.night()
         srv.wait_for(lambda: "backup_of_predecessor" not in self.verdict())
+
+
+class Damage(WithBackups):
+    def night(self, keep: int = 2) -> pathlib.Path:
+        self.run_tool(f"wkim-backup backups {keep}")
+        return self.backups()[-1] / "files"
+
+    def lost(self) -> int:
+        found = re.search(r"\((\d+)\)", troubles(self.server).get("attachments_lost", "(0)"))
+        assert found
+        return int(found[1])
+
+    def assert_lost(self, count: int) -> None:
+        srv.eventually(lambda: self.assertEqual(self.lost(), count), 30)
+
+    def verify(self) -> None:
+        self.run_tool("wkim-server verify")
+        srv.wait_for(lambda: self.server.call("GET", "/cluster/verify")[1]["state"] == "done", 60)
+
+    def test_a_damaged_copy_is_named_and_neither_linked_nor_restored(self) -> None:
+        self.start()
+        data = os.urandom(2 * MIB + 1)
+        file, labelled, sound = self.send(data), self.send(b"label"), self.send(b"sound")
+        first = self.night()
+        flip(first / file, -1)
+        flip(first / f"{labelled}.type")
+        said = self.shell(f"wkim-server check-backup {first.parent}", 3)
+        self.assertCountEqual(re.findall(r"damaged attachment: (\S+)", said), [file, labelled])
+        self.shell(f"wkim-server check-backup {first.parent} --quick")
+        second = self.night()
+        self.assertEqual([(first / each).samefile(second / each) for each in (file, sound)], [False, True])
+        self.assertIn("3 attachments", self.shell(f"wkim-server check-backup {second.parent}"))
+
+        self.lose_everything()
+        self.assertIn(f"damaged attachment: {file}", self.run_tool(f"wkim-server restore {first.parent}"))
+        self.server.start()
+        self.assert_serves(sound, b"sound")
+        self.assertEqual(fetch(self.ann.link(file)).status, 404)
+        self.verify()
+        self.assert_lost(2)
+        self.run_tool("wkim-server restore backups --lost-files")
+        self.assert_serves(file, data)
+        self.assert_serves(labelled, b"label")
+        self.assert_lost(0)
+
+    def test_seven_nights_read_every_copy_of_a_large_folder(self) -> None:
+        self.start()
+        chat = (self.folder / self.send(b"one")).parent
+        names = [f"{number:032x}" for number in range(1500)]
+        for name in names:
+            (chat / name).write_bytes(b"sound")
+        first = self.night()
+        for name in names:
+            flip(first / chat.relative_to(self.folder) / name)
+        left = []
+        for _ in range(7):
+            newest = self.night(1) / chat.relative_to(self.folder)
+            left.append(sum((newest / name).read_bytes() != b"sound" for name in names))
+        self.assertTrue(0 < left[0] < 500 and left[-1] == 0, left)
+
+    def test_a_damaged_source_displaces_no_copy_and_comes_back(self) -> None:
+        self.start()
+        files = [self.send(b"right") for _ in range(4)]
+        avatar = self.ann.ok("/file/upload", avatar=True, size=5, content_type="image/png")
+        put(avatar, b"right")
+        self.night()
+        for file in files[0], avatar["file_id"]:
+            flip(self.folder / file)
+        (self.folder / files[1]).write_bytes(b"rig")
+        (self.folder / files[2]).write_bytes(b"righter")
+        for _ in range(2):
+            newest = self.night(1)
+            self.assertEqual([(newest / file).read_bytes() for file in (*files, avatar["file_id"])], [b"right"] * 5)
+            self.assert_lost(4)
+        self.server.stop()
+        self.server.start()
+        self.assert_lost(4)
+        self.assertIn("4 lost attachments are back", self.run_tool(f"wkim-server restore {newest.parent} --lost-files"))
+        for file in files:
+            self.assert_serves(file, b"right")
+        self.assert_lost(0)
+
+    def test_a_backup_without_an_earlier_one_leaves_a_damaged_file_out(self) -> None:
+        self.start()
+        file = self.send(b"right")
+        flip(self.folder / file)
+        self.assertIn("1 damaged attachments", self.run_tool("wkim-server backup one"))
+        self.assertIn(f"messages carry:\n  {file}", self.shell(f"wkim-server check-backup {self.server.root}/data/backups/one"))
+        self.assert_lost(1)
+
+    def test_lost_files_are_in_the_verdict_until_they_are_back_or_deleted(self) -> None:
+        self.start()
+        saved, by_hand, deleted, unsent = self.send(b"saved"), self.send(b"by hand"), self.send(b"deleted"), self.ann.store(b"unsent")
+        backup = self.night()
+        unsaved = self.send(b"unsaved")
+        self.assertEqual(self.server.post("/file/delete", {"file_id": deleted})[0], 200)
+        srv.wait_for(lambda: not (self.folder / deleted).exists())
+        shutil.rmtree(self.folder / saved[:32])
+        self.night()
+        self.assert_lost(3)
+        self.assertIn("--lost-files", json.dumps(self.server.call("GET", "/cluster/health")[1]))
+        srv.wait_for(lambda: self.metric("wkim_verdict") == 1)
+        shutil.copytree((backup / by_hand).parent, (self.folder / by_hand).parent, ignore=lambda _, names: set(names) - {by_hand[-32:]})
+        self.assert_lost(2)
+        self.assertIn("no backup", self.run_tool("wkim-server restore files/meta --lost-files", 1))
+        self.assertIn(f"messages carry:\n  {unsaved}", self.run_tool("wkim-server restore backups --lost-files", 1))
+        self.assert_serves(saved, b"saved")
+        self.assertEqual([(self.folder / file).exists() for file in (deleted, unsent)], [False, False])
+        self.assert_lost(1)
+        self.assertEqual(self.server.post("/file/delete", {"file_id": unsaved})[0], 200)
+        self.assert_lost(0)
+
+    def test_an_upload_that_never_finished_is_no_loss(self) -> None:
+        self.start()
+        never, late = self.ann.ask(4), self.ann.ask(4)
+        for target in never, late:
+            User(self.server, "ann").send(json.dumps({"type": 8, "url": target["file_id"]}))
+        self.verify()
+        self.server.stop()
+        self.server.start()
+        self.verify()
+        self.assertEqual(self.lost(), 0)
+        self.assertEqual(put(late, b"late").status, 200)
+        (self.folder / late["file_id"]).unlink()
+        self.verify()
+        self.assert_lost(1)
+
+    def test_an_older_file_gets_its_digest_at_its_next_backup(self) -> None:
+        self.start()
+        file = self.send(b"older")
+        (self.folder / f"{file}.type").write_text("audio/ogg")
+        old = self.dir / "old"   # This is a backup without digests.
+        shutil.copytree(self.folder, old)
+        self.run_tool("wkim-server backup - --files-to new --previous old >stream")
+        self.assertTrue((old / file).samefile(self.dir / "new" / file))
+        self.assert_serves(file, b"older")
+        flip(self.folder / file)
+        self.verify()
+        self.assert_lost(1)
+        self.run_tool("wkim-server restore old --lost-files")
+        self.assert_serves(file, b"older")
+        self.assert_lost(0)
+
+    def test_exports_and_imports_pass_no_damage_on(self) -> None:
+        self.start()
+        before, after, sound = self.send(b"before"), self.send(b"after"), self.send(b"sound")
+        self.server.stop()
+        flip(self.folder / before)
+        self.assertIn(f"{before} is damaged", self.run_tool("wkim-server export --out bundle", 1))
+        flip(self.dir / "bundle/attachments" / after)
+        self.lose_everything()
+        for flags in "--dry-run", "":
+            self.assertIn(f"{after} is damaged", self.run_tool(f"wkim-server import bundle {flags}", 1))
+        self.assertEqual(stored(self.folder), {sound, f"{sound}.type"})
+        self.server.start()
+        self.assert_lost(2)
 
 
 class Failures(WithBackups):

@@ -1,6 +1,8 @@
 """Attachments in a folder that three nodes share, or fail to share."""
+import json
 import pathlib
 import shutil
+import subprocess
 import tempfile
 import unittest
 from typing import Any
@@ -10,7 +12,7 @@ from three import srv
 
 # isort: split
 from file_store import Owner, begin_put, drafts, fetch, in_folder, put, response_on, start, stored, troubles
-from updates import ROOM
+from updates import ROOM, User
 from visibility import erase
 
 
@@ -31,6 +33,21 @@ class Files(three.Running, unittest.TestCase):
         node.options = srv.merged(node.options, {"files": {"dir": str(folder)}})
         node.write_config()
         node.start(60)
+
+    def test_a_loss_that_one_node_finds_clears_on_all(self) -> None:
+        first, second, third = self.nodes
+        missing, damaged = files = [self.ann.store(b"right") for _ in range(2)]
+        for file in files:
+            User(first, "ann").send(json.dumps({"type": 8, "url": file}))
+        backup = srv.eventually(lambda: first.post("/cluster/backup", {"name": "one"})[1]["dir"])
+        (self.folder / missing).unlink()
+        (self.folder / damaged).write_bytes(b"wrong")
+        self.assertEqual(second.post("/cluster/verify", {})[0], 200)
+        srv.eventually(lambda: self.assertIn("(2)", troubles(third).get("attachments_lost", "")), 60)
+        second.kill()
+        subprocess.run([srv.PROGRAM, "restore", backup, "--lost-files", "-c", third.config], check=True, timeout=60, stdout=subprocess.DEVNULL)
+        srv.wait_for(lambda: not troubles(first) and not troubles(third), 60)
+        self.assertEqual([(self.folder / file).read_bytes() for file in files], [b"right"] * 2)
 
     def test_every_node_takes_every_url_and_one_may_die(self) -> None:
         first, second, third = self.nodes

@@ -45,7 +45,7 @@ import client_api
 import pushed
 from disks import MIB, Disk
 from feed import Sink
-from file_store import fetch
+from file_store import fetch, troubles
 from programs import Postgres
 from receiver import Receiver
 from test_erased_streams import Answer
@@ -231,6 +231,24 @@ class Recorded(Recording):
                 node = self.empty().start(60)
                 command(NEW, node, "restore", self.recording / name, "--online", "--skip-seq", "0")
                 self.assert_whole(node, with_files)
+
+    @needs(has_files)
+    def test_the_attachments_of_a_backup_are_linked_and_come_back(self) -> None:
+        """They have no digests.  The folder's files get theirs at level 9, and the old backup then repairs one."""
+        old = self.folder / "old"
+        shutil.copytree(self.recording / "backup.nightly", old)
+        self.assertNotRegex(run(NEW, "check-backup", old), "damaged|lacks")
+        node = self.killed(backup={"dir": str(self.folder)}).start(60)
+        srv.eventually(lambda: command(NEW, node, "upgrade"), 60)
+        command(NEW, node, "backup", "new", "--previous", "old")
+        for file_id in self.facts["files"]:
+            self.assertTrue((old / "files" / file_id).samefile(self.folder / "new/files" / file_id))
+            (node.root / "data/files" / file_id).write_text(self.facts["files"][file_id].swapcase())
+        command(NEW, node, "verify")
+        srv.eventually(lambda: self.assertIn(f"({len(self.facts['files'])})", troubles(node).get("attachments_lost", "")), 60)
+        command(NEW, node, "restore", old, "--lost-files")
+        self.assertEqual({file_id: (node.root / "data/files" / file_id).read_text() for file_id in self.facts["files"]}, self.facts["files"])
+        srv.wait_for(lambda: not troubles(node))
 
     def test_the_stored_number_of_slots_counts(self) -> None:
         self.assertEqual(len(status(self.killed(cluster={"slotCount": 7}).start(60))["slots"]), 6)

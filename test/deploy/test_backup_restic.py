@@ -89,6 +89,17 @@ class Restic(Backups, unittest.TestCase):
         self.shell(node, nightly)
         self.assertEqual([each["tags"] for each in json.loads(self.shell(node, f"restic {repository} snapshots --json"))], [["nightly"], ["nightly", "wkim-files"]])
 
+    def test_a_damaged_attachment_does_not_displace_its_last_intact_copy(self) -> None:
+        folder = self.dir / "files"
+        cluster, ann, _ = start(self, in_folder(folder), count=1)
+        file, node = ann.store(b"kept"), cluster.nodes[0]
+        User(node, "ann").send(json.dumps({"type": 8, "url": file}))
+        nightly = "wkim-backup --restic -c wk.json; restic forget --keep-last 1 --keep-tag wkim-last-copy"
+        self.shell(node, f"restic init; {nightly}; printf KEPT >{folder}/{file}; {nightly}; {nightly}")
+        self.shell(node, f"restic restore latest --tag wkim-files,wkim-last-copy --target {self.dir}/out")
+        self.shell(node, f"wk restore {self.dir}/out{folder} --lost-files")
+        self.assertEqual(ann.read(file), (200, b"kept"))
+
     def test_a_host_without_the_folder_fetches_the_attachments(self) -> None:
         folder = self.dir / "files"
         cluster, ann, _ = start(self, in_folder(folder), count=1)

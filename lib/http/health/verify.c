@@ -19,6 +19,6 @@ void wk_api_cluster_verify_merge(struct wk_req *r)
 
 void wk_api_cluster_verify(struct wk_req *r)
 {
-    wk_verify_now(wk_req_node(r)->cluster);
+    (void)wkim_node_verify(wk_req_node(r), WKIM_VERIFY_START, NULL, 0);
     wk_api_cluster_verify_status(r);
 }

@@ -277,12 +277,12 @@ int import_attachments(struct importing *i, const char *dir, wkim_error *err)
 {
     struct exported e = { .i = i };
     int rc = wk_backup_path(e.root, dir, WK_BUNDLE_ATTACHMENTS, err);
-    const int has = rc == WKIM_OK && i->node ? wk_folder_has(e.root) : 0;
+    const int has = rc == WKIM_OK ? wk_folder_has(e.root) : 0;
     wkim_backup_copy_options how = { .from = e.root, .user = i, .damaged = files_tell_damaged };
 
     if (has <= 0)
         return has ? wk_backup_errno(err, e.root) : rc;
-    if (i->dry_run)
+    if (!i->node || i->dry_run)
         return wk_files_check(&how, &(wkim_backup_files){ 0 }, err);
     if (!wk_files_place(i->node->cfg))
         return 1;

@@ -237,7 +237,7 @@ static void check_store_pending(struct wk_file_check *c)
 
     c->pending = (struct wk_buf)WK_BUF_INIT;
     pthread_mutex_unlock(&c->lock);
-    for (size_t i = 0; i < taken.n / sizeof(struct wk_listed_file) && !c->task.stop; i++) {
+    for (size_t i = 0; i < taken.n / sizeof(struct wk_listed_file); i++) {
         const struct wk_listed_file *f = (const struct wk_listed_file *)taken.p + i;
         uint64_t bytes;
 
@@ -493,6 +493,8 @@ static void *check_run(void *arg)
         else if (wk_now_ms() >= c->review_at_ms)
             check_review(c);
     }
+    if (wk_file_dir_state(c->node->file_dir).trouble == WK_FILES_WELL)
+        check_store_pending(c);
     return NULL;
 }
 
@@ -521,7 +523,10 @@ int wk_file_check_start(wkim_node *n, wkim_error *err)
 
     if (!c)
         return wk_fail(err, WKIM_ENOMEM, "files.dir: out of memory");
+    const struct wk_verify_status last = wk_verify_status(n->cluster);
+
     c->node = n;
+    c->verified_ms = last.finished_ms ? last.started_ms : 0;
     c->root = wk_file_dir_path(n);
     c->wanted = WK_FILE_PASS_RECORDS;
     pthread_mutex_init(&c->lock, NULL);

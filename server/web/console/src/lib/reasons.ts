@@ -58,6 +58,7 @@ const CHINESE: Record<string, ((reason: Reason) => string) | undefined> = {
   attachments_missing: (r) => `节点 ${r.node} 的附件目录可能未挂载`,
   attachments_failing: (r) => `节点 ${r.node} 的附件目录无法读写或没有响应`,
   attachments_backlog: (r) => `节点 ${r.node} 有附件等待删除`,
+  attachments_lost: (r) => `节点 ${r.node} 发现 ${r.n} 个附件丢失或损坏`,
   backup_failed: (r) => `节点 ${r.node} 最近一次备份失败`,
   attachments_differ: (r) => `节点 ${r.node} 与节点 ${r.n} 的附件目录不同，已拒绝上传`,
   connections_refused: (r) => `节点 ${r.node} 已满，拒绝了 ${r.n} 个连接`,

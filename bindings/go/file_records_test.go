@@ -43,6 +43,24 @@ func TestFilesAreListedAndDeleted(t *testing.T) {
 	eventually(t, func() bool { return ok(node.File(ctx, picture)).State == wkim.FileDeleted })
 }
 
+func TestAMessageListsItsFiles(t *testing.T) {
+	ctx, node := startWith(t, withFolder(t))
+	bob, ids := wkim.Person("bob"), make([]string, 3)
+	for i := range ids {
+		ids[i] = ok(node.Files("ann").Upload(ctx, wkim.Upload{To: bob, ContentType: "image/png"}, 3)).ID
+	}
+	m := wkim.Outgoing{From: "ann", To: bob, Payload: []byte("encrypted"), FileIDs: ids[:2]}
+	sent := ok(node.Send(ctx, m))
+	m.FileIDs = ids[2:]
+	ok(node.SendMany(ctx, []wkim.Outgoing{m, m}))
+	ok(node.Updates(bob, "ann").Edit(ctx, wkim.Edit{ID: sent.ID, Payload: m.Payload, FileIDs: ids[1:2]}))
+	for i, state := range []any{wkim.FileEnded, wkim.FileCarried, wkim.FileCarried} {
+		same(t, any(ok(node.File(ctx, ids[i])).State), state)
+	}
+	m.FileIDs = []string{"x"}
+	is(t, errorOf(node.Send(ctx, m)), wkim.ErrInvalid)
+}
+
 func TestFilesAreStoredAndRead(t *testing.T) {
 	ctx, node := startWith(t, wkim.Options{Config: map[string]string{"files.dir": t.TempDir()}})
 	ann, bob := wkim.Person("ann"), wkim.Person("bob")

@@ -1,4 +1,5 @@
 """Nodes with a wrong clock lose nothing, use the cluster's time and say so."""
+import base64
 import time
 import unittest
 
@@ -121,6 +122,36 @@ class Cluster(Site):
 
 
 class Single(Site):
+    def test_a_file_stays_with_a_message_that_names_it_while_the_first_only_seems_expired(self):
+        self.plan(1)
+        node, room = self.nodes[0], {"channel_id": "team", "channel_type": 2}
+        f.configure(node, {"files": {"dir": "files", "publicUrl": "http://127.0.0.1:1", "deleteAfter": "1s"}})
+        node.start()
+        self.post(node, "/channel", {**room, "subscribers": ["ann"]})
+
+        def send(text, **more):
+            body = {**room, "from_uid": "ann", "payload": base64.b64encode(text.encode()).decode(), **more}
+            return self.post(node, "/message/send", body)["data"]["message_idstr"]
+
+        def step(seconds):
+            self.clock.step_clock(seconds)
+            srv.wait_for(lambda: abs(node.post("/file/upload", {**room, **upload})[1]["expires_at"] - 900 - time.time() - seconds) < 600)
+
+        upload = {"login_uid": "ann", "size": 1, "content_type": "a/b"}
+        for first_offset_s, second_offset_s in (0, 7200), (-7200, 0):
+            by_send, by_edit = (self.post(node, "/file/upload", {**room, **upload})["file_id"] for _ in range(2))
+            step(first_offset_s)
+            first, edited = send(f"{by_send} and {by_edit}", expire=3600), send("nothing")
+            step(second_offset_s)
+            send(by_send)
+            self.post(node, "/message/update", {**room, "login_uid": "ann", "enforce": False, "message_id": edited, "expected_version": "0",
+                                                "expected_content_epoch": "0", "request_id": "r", "payload": "eA==", "file_ids": [by_edit]})
+            step(0)
+            self.post(node, "/message/revoke", {**room, "login_uid": "ann", "enforce": False, "message_id": first})
+            self.assertEqual([self.post(node, "/file/get", {"file_id": file})["state"] for file in (by_send, by_edit)], ["carried"] * 2)
+            f.configure(node, {"retention": {"clockStepDelay": 0}})    # Otherwise the node would not follow a step back.
+            node.process.send_signal(f.signal.SIGHUP)
+
     def test_a_step_delays_deletion_also_across_a_restart(self):
         self.plan(1)
         began_s, node = time.time(), self.cluster.start().nodes[0]

@@ -36,6 +36,12 @@ class Files(Served):
         self.assertEqual(node.file_list("ann@bob", kind=FileKind.IMAGE)[0], [second])
         self.assertEqual(self.code(node.file_list, "ann@bob", login_uid=""), ErrorCode.EINVAL)
 
+        sealed = node.send("bob", "encrypted", from_uid="ann", file_ids=[declared, plain]).message_id
+        for version, (file_ids, state) in enumerate([(None, FileState.CARRIED), ([plain], FileState.CARRIED), ([], FileState.ENDED)]):
+            node.updates("bob", login_uid="ann").edit(sealed, "again", version=version, file_ids=file_ids)
+            self.assertEqual(node.file_get(plain).state, state)
+        self.assertEqual(node.file_get(declared).state, FileState.ENDED)
+
         node.updates("bob", login_uid="ann").revoke(sent.message_id)
         self.assertRaises(wkim.Refused, host.file_read, "ann", picture, login_uid="bob")
         ended = node.file_get(picture)

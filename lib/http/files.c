@@ -136,13 +136,13 @@ int wk_files_answer(struct wk_req *r, const char *prefix, const char *folder, co
     return fd >= 0;
 }
 
-static bool files_takes_gzip(struct wk_req *r)
+static bool files_takes(struct wk_req *r, const char *coding)
 {
-    const char *gzip = strstr(wk_req_field(r, "Accept-Encoding"), "gzip");
+    const char *named = strstr(wk_req_field(r, "Accept-Encoding"), coding);
 
-    if (!gzip)
+    if (!named)
         return false;
-    const char *weight = gzip + strlen("gzip");
+    const char *weight = named + strlen(coding);
 
     weight += strspn(weight, "; ");
     return strncmp(weight, "q=", 2) != 0 || strcspn(weight, "123456789") < strcspn(weight, ",");
@@ -164,6 +164,11 @@ static bool files_add_etag(struct wk_req *r, const struct wk_jsonbuf *b)
 bool wk_files_answer_packed(struct wk_req *r, const char *folder, wkim_slice name,
                             const char *caching)
 {
+    static const struct {
+        const char *coding, *ending;
+    } packs[] = { { "br", ".br" }, { "gzip", ".gz" } };
+    const char *coding = NULL;
+    int fd = -1;
     char packed[128];
     struct wk_jsonbuf b;
     off_t size = 0;
@@ -174,10 +179,15 @@ bool wk_files_answer_packed(struct wk_req *r, const char *folder, wkim_slice nam
 
     if (dir < 0)
         return false;
-    (void)snprintf(packed, sizeof(packed), "%.*s.gz", (int)name.n, (const char *)name.p);
-    const int packed_fd = files_takes_gzip(r) ? files_open(dir, wk_text_slice(packed), &size) : -1;
-    const int fd = packed_fd >= 0 ? packed_fd : files_open(dir, name, &size);
-
+    for (size_t i = 0; fd < 0 && i < sizeof(packs) / sizeof(*packs); i++) {
+        (void)snprintf(packed, sizeof(packed), "%.*s%s", (int)name.n, (const char *)name.p,
+                       packs[i].ending);
+        if (files_takes(r, packs[i].coding))
+            fd = files_open(dir, wk_text_slice(packed), &size);
+        coding = fd >= 0 ? packs[i].coding : NULL;
+    }
+    if (fd < 0)
+        fd = files_open(dir, name, &size);
     close(dir);
     if (fd < 0)
         return false;
@@ -192,8 +202,8 @@ bool wk_files_answer_packed(struct wk_req *r, const char *folder, wkim_slice nam
         wk_answer_text(r, 304, files_content_type(name), "");
         return true;
     }
-    if (packed_fd >= 0)
-        wk_answer_field(r, "Content-Encoding", "gzip");
+    if (coding)
+        wk_answer_field(r, "Content-Encoding", coding);
     wk_answer_buf(r, 200, files_content_type(name), &b);
     return true;
 }

@@ -9,9 +9,9 @@
  * Returns 0 without answering if `folder` is NULL or the application is not built. */
 int wk_files_answer(struct wk_req *r, const char *prefix, const char *folder, const char *policy);
 
-/* Answers with the file `name` in `folder`, or with NAME.gz if the client takes gzip.  `caching` is
- * its Cache-Control.  Unless that is immutable, it has an ETag.  False: there is none, and no
- * answer. */
+/* Answers with the file `name` in `folder`, or with NAME.br or NAME.gz if the client takes that.
+ * `caching` is its Cache-Control.  Unless that is immutable, it has an ETag.  False: there is no
+ * such file, and no answer. */
 bool wk_files_answer_packed(struct wk_req *r, const char *folder, wkim_slice name,
                             const char *caching);
 

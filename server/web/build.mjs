@@ -4,21 +4,32 @@ import { createHash } from 'node:crypto';
 import { cp, mkdir, readdir, readFile, rm, writeFile } from 'node:fs/promises';
 import path from 'node:path';
 import { fileURLToPath } from 'node:url';
-import { gzipSync } from 'node:zlib';
+import { brotliCompressSync, gzipSync } from 'node:zlib';
 import { finishPage, writeLicences } from './finish.mjs';
 
 const here = path.dirname(fileURLToPath(import.meta.url));
 const adapter = path.join(here, '../../bindings/typescript/src');
+// The pages of <wkim-chat>, and the files that its small scripts load when they need them.
+const [PAGES, LAZY] = [['frame.html', 'service.html'], ['guests', 'push', 'refusal']];
 const out = process.env.WEB_OUT ?? path.join(here, '..', '..', 'build', 'web');
 
-// The service worker names the files that index.html names, each with its hash.
-async function buildWorker(from, to) {
-  const hash = (bytes) => createHash('sha256').update(bytes).digest('base64');
-  const page = await readFile(path.join(to, 'index.html'), 'utf8');
-  const files = { './': `sha256-${hash(page)}` };
-  for (const [, file] of page.matchAll(/(?:src|href)="([^"]+)"/g)) files[file] = `sha256-${hash(await readFile(path.join(to, file.split('?')[0])))}`;
+const hash = (bytes) => `sha256-${createHash('sha256').update(bytes).digest('base64')}`;
+
+// `files` and `fresh` are explained in worker.ts.
+async function buildWorker(from, to, files, fresh) {
   await esbuild.build({ entryPoints: [path.join(from, 'worker.ts')], bundle: true, target: 'es2020', logLevel: 'warning', outdir: to,
-    define: { FILES: JSON.stringify(files), VERSION: JSON.stringify(hash(JSON.stringify(files))) } });
+    define: { FILES: JSON.stringify(files), FRESH: JSON.stringify(fresh), VERSION: JSON.stringify(hash(JSON.stringify(files))) } });
+}
+
+async function hashesOf(folder, files) {
+  return Object.fromEntries(await Promise.all(files.map(async (file) => [file, hash(await readFile(path.join(folder, file.split('?')[0])))])));
+}
+
+// The demo's service worker keeps the files that index.html names.
+async function buildDemoWorker(from, to) {
+  const page = await readFile(path.join(to, 'index.html'), 'utf8');
+  const named = [...page.matchAll(/(?:src|href)="([^"]+)"/g)].map(([, file]) => file);
+  await buildWorker(from, to, { './': hash(page), ...await hashesOf(to, named) }, { './': './', 'index.html': './' });
 }
 
 // Copies the emoji picker's lists as files, and gives its database the `fetch` of emoji-list.ts.
@@ -59,19 +70,39 @@ const nodeSettings = {
   setup: (build) => build.onResolve({ filter: /^wkim-config$/ }, () => ({ path: './config.js', external: true })),
 };
 
+const builtAlready = (files) => ({
+  name: 'built',
+  setup: (build) => build.onResolve({ filter: new RegExp(`^\\./(${LAZY.join('|')})\\.js$`) }, ({ path: wanted }) =>
+    ({ path: `./${files.find((file) => file.startsWith(`${path.basename(wanted, '.js')}-`))}`, external: true })),
+});
+
 // <wkim-chat> lies inside the demo's folder, so whatever installs the demo installs it too. The server lets browsers keep a file
-// for good if its name has a hyphen, and sends NAME.gz to those that take it.
+// for good if its name has a hyphen, and sends NAME.br or NAME.gz to those that take it.
 async function buildElement(from, to) {
-  const options = { ...common, format: 'esm', outdir: to };
-  await esbuild.build({ ...options, entryPoints: [path.join(from, 'embed/embed.ts')] });
-  const { metafile } = await esbuild.build({ ...options, plugins: [...common.plugins, nodeSettings], splitting: true, entryNames: '[name]-[hash]',
-    entryPoints: [path.join(from, 'embed/frame.ts'), path.join(from, 'app.css')] });
+  const options = { ...common, format: 'esm', outdir: to, plugins: [...common.plugins, nodeSettings] };
+  const entryNames = '[name]-[hash]';
+  const source = (name) => path.join(from, 'embed', name);
+  // A badge's page counts its bytes and requests. So these files share no chunks, and neither do the ones that they load later.
+  const small = { ...options, target: ['es2022', 'safari15'] };
+  await esbuild.build({ ...small, entryNames, entryPoints: LAZY.map((name) => source(`${name}.ts`)) });
+  small.plugins = [...small.plugins, builtAlready(await readdir(to))];
+  await esbuild.build({ ...small, entryPoints: [source('embed.ts'), source('unread.ts')] });
+  await esbuild.build({ ...small, entryNames, entryPoints: [source('service.ts')] });
+  const { metafile } = await esbuild.build({ ...options, splitting: true, entryNames, entryPoints: [source('frame.ts'), path.join(from, 'app.css')] });
   const built = await readdir(to);
-  const page = await readFile(path.join(from, 'embed/frame.html'), 'utf8');
-  await writeFile(path.join(to, 'frame.html'), page.replace(/"(frame|app)(\.js|\.css)"/g,
-    (_, name, ending) => `"${built.find((file) => file.startsWith(`${name}-`) && file.endsWith(ending))}"`));
+  for (const page of PAGES) {
+    await writeFile(path.join(to, page), (await readFile(source(page), 'utf8')).replace(/"(frame|service|app)(\.js|\.css)"/g,
+      (_, name, ending) => `"${built.find((file) => file.startsWith(`${name}-`) && file.endsWith(ending))}"`));
+  }
+  const pages = PAGES.flatMap((page) => ['', '?embedder=credentialless', '?embedder=require-corp'].map((query) => page + query));
+  await buildWorker(from, to, { ...await hashesOf(to, [...pages, ...built.filter((file) => /-.*\.(js|css)$/.test(file))]), 'config.js': '' },
+    Object.fromEntries([...pages, 'config.js'].map((file) => [file, file])));
   await writeLicences(to, here, Object.keys(metafile.inputs));
-  for (const file of await readdir(to)) await writeFile(path.join(to, `${file}.gz`), gzipSync(await readFile(path.join(to, file)), { level: 9 }));
+  for (const file of await readdir(to)) {
+    const bytes = await readFile(path.join(to, file));
+    await writeFile(path.join(to, `${file}.gz`), gzipSync(bytes, { level: 9 }));
+    if (/\.(js|css)$/.test(file)) await writeFile(path.join(to, `${file}.br`), brotliCompressSync(bytes));
+  }
 }
 
 async function buildPage(page) {
@@ -83,7 +114,7 @@ async function buildPage(page) {
   await buildElement(from, path.join(to, 'chat'));
   await cp(path.join(from, 'favicon.svg'), path.join(to, 'favicon.svg'));
   await finishPage(path.join(from, 'index.html'), to, here, Object.keys(result.metafile.inputs));
-  await buildWorker(from, to);
+  await buildDemoWorker(from, to);
   for (const [file, about] of Object.entries(result.metafile.outputs))
     process.stdout.write(`${page}/${path.basename(file)} ${(about.bytes / 1024).toFixed(1)} KiB\n`);
 }

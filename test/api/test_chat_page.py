@@ -10,7 +10,7 @@ from pathlib import Path
 import server as srv
 
 FILES = {"embed.js": b"// the element\n" * 50, "frame.html": b"<!doctype html>", "frame-ABCD2345.js": b"// the chat\n" * 50}
-CACHING = {"embed.js": "max-age=0, stale-while-revalidate=2592000", "frame.html": "no-cache", "frame-ABCD2345.js": "public, max-age=31536000, immutable"}
+CACHING = {"embed.js": "max-age=5, stale-while-revalidate=2592000", "frame.html": "no-cache", "frame-ABCD2345.js": "public, max-age=31536000, immutable"}
 APP = "https://app.example.com"
 Response = tuple[int, http.client.HTTPMessage, bytes]
 
@@ -62,6 +62,9 @@ class ChatPage(srv.Running, unittest.TestCase):
             for refusal in "identity", "gzip;q=0", "gzip; q=0.0, br;q=1":
                 self.assertEqual(self.get(name, Accept_Encoding=refusal)[2], content)
         self.assertEqual(self.get("embed.js", "HEAD")[1]["Content-Length"], str(len(FILES["embed.js"])))
+        (self.folder / "embed.js.br").write_bytes(b"packed")
+        for taken, coding in ("gzip, br", "br"), ("br;q=0, gzip", "gzip"):
+            self.assertEqual(self.get("embed.js", Accept_Encoding=taken)[1]["Content-Encoding"], coding)
 
         tag = self.get("frame.html")[1]["ETag"]
         status, headers, _ = self.get("frame.html", If_None_Match=f"W/{tag}")

@@ -98,7 +98,7 @@ async function outOfSight(origin, uid, control) {
 /** What the element tells its frame to sign a user in. */
 const stateFor = (uid) => ({ type: 'state', state: { session: host.sign(uid), user: 'seller', group: '', room: '', offline: false, lang: 'en',
   texts: {}, hide: [], selected: '', stylesheet: '', font: '', fontSize: '16px', direction: 'ltr', properties: {},
-  theme: '', color: 'rgb(0, 0, 0)', accent: '', visibility: 'visible', page: host.other } });
+  theme: '', color: 'rgb(0, 0, 0)', accent: '', visibility: 'visible', inviteUrl: host.other, invitation: '' } });
 
 /** A page that has no policy of its own. */
 function barePage(origin, body) {
@@ -147,7 +147,7 @@ const tests = {
         const app = page.frames().find((frame) => frame.url() === listed) ?? page;
         await eventually(async () => (await heard(app, 'error')).length, 1);
         const [{ code, message }] = await heard(app, 'error');
-        assert.equal(await app.getByRole('alert').textContent(), message);
+        assert.equal(await app.getByRole('alert').textContent(), 'The chat is not available at the moment.');
         if (app === page) assert.deepEqual([code, message.includes(host.unlisted)], ['origin_refused', true]);
         assert.match(String(problems.splice(0)), /frame-ancestors/);
         assert.equal(await host.connections('uwe'), 0);

@@ -19,7 +19,7 @@ function listen() {
   Object.assign(window, { heard: [], violations: [] });
   for (const type of ['unread', 'error']) {
     document.addEventListener(type, ({ target, detail }) => {
-      if (target.localName === 'wkim-chat') window.heard.push({ type, id: target.id, detail });
+      if (target.localName?.startsWith('wkim-')) window.heard.push({ type, id: target.id, detail });
     }, true);
   }
   document.addEventListener('securitypolicyviolation', (event) => window.violations.push(`${event.violatedDirective} ${event.blockedURI}`));
@@ -71,13 +71,13 @@ export class Host {
   }
 
   /** Returns the address of a new page with the element's script and this body. Its policy allows nothing that the element does not need. */
-  page(origin, body) {
+  page(origin, body, script = 'embed.js') {
     const [name, node] = [`/page${this.files.size}`, origin === this.same ? "'self'" : this.api];
     const policy = `default-src 'none'; script-src 'self' ${this.api}; frame-src ${node}; connect-src 'self'; style-src 'self'; img-src 'self'; base-uri 'none'; `
       + "form-action 'none'; require-trusted-types-for 'script'; trusted-types 'none'";
     this.files.set(name, ['text/html; charset=utf-8', `<!doctype html><html lang="en"><title>Shop</title>
       <meta name="viewport" content="width=device-width"><link rel="stylesheet" href="/app.css"><script src="/listen.js"></script>
-      <script type="module" src="${origin === this.same ? '/im' : this.api}/chat/embed.js"></script>${body}`, policy]);
+      <script type="module" src="${origin === this.same ? '/im' : this.api}/chat/${script}"></script>${body}`, policy]);
     return origin + name;
   }
 

@@ -19,7 +19,7 @@
     "object-src 'none'"
 /* An app's page may start without a network, so a browser may use the script that it has while it
  * asks for the next one. */
-#define SCRIPT_CACHING "max-age=0, stale-while-revalidate=2592000"
+#define SCRIPT_CACHING "max-age=5, stale-while-revalidate=2592000"
 
 bool wk_page_is_wanted(const struct wk_req *r)
 {

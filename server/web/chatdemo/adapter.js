@@ -1,6 +1,7 @@
 // The only file that knows the SDK. wkim-client (bindings/typescript) connects it and keeps it in
 // step with the server; this file turns its objects into the plain ones of the page.
 import { install } from 'wkim-client';
+import { indexedDb } from 'wkim-client/indexeddb';
 import * as sdk from 'wukongimjssdk';
 import { ROOM } from './api.js';
 import { describe, FILE, references, TEXT } from './content.js';
@@ -10,6 +11,7 @@ const [AUTH_FAIL, BANNED] = [2, 19];
 const NO_RECEIPTS = 422; // in very large groups
 const [PREVIEW_BYTES, PAGE_BYTES] = [1024, 65536]; // A long message must not hold up the list, or a chat, on a slow link.
 const FILES_PAGE = 30;
+const [LOADING_MS, HELP_MS] = [10_000, 20_000];
 
 const channelOf = (c) => new sdk.Channel(c.id, c.type);
 const chatOf = (channel) => ({ id: channel.channelID, type: channel.channelType });
@@ -74,6 +76,43 @@ export class Link {
     this.tell = tell;
     this.removers = [];
     this.refusal = undefined; // The server's words, if it has answered the latest attempt to connect with 403.
+    this.sight = { isResting: false, isCovered: false };
+    this.rests = this.isNeeded = false;
+    this.markers = new Set();
+  }
+
+  // A chat that nobody sees gives up its connection, unless it has something to send.
+  pace(sight = this.sight) {
+    const { chat: { im }, isSending } = this;
+    this.sight = sight;
+    for (const marker of this.markers) marker();
+    this.isNeeded = isSending && (this.isNeeded || !this.rests);
+    const rests = sight.isResting && !this.isNeeded;
+    // What waits at the start was left by an earlier page. Later, it is usually another tab's, which sends it itself.
+    if (rests && isSending) this.helping ??= setTimeout(() => this.wake(), performance.now() < LOADING_MS ? 0 : HELP_MS * (1 + Math.random()));
+    else this.helping = void clearTimeout(this.helping);
+    if (rests === this.rests || this.ended) return;
+    this.rests = rests;
+    if (rests) im.disconnect();
+    else im.connect();
+    if (rests) this.changed({ state: 'connecting' });
+  }
+
+  wake() {
+    this.isNeeded = true;
+    this.pace();
+  }
+
+  // Runs `start`, which returns a function that stops it, for as long as the chat can be seen.
+  whileSeen(start) {
+    let stop;
+    const marker = () => {
+      const isSeen = this.markers.has(marker) && !this.sight.isCovered;
+      stop = isSeen ? stop ?? start() : void stop?.();
+    };
+    this.markers.add(marker);
+    marker();
+    return () => this.markers.delete(marker) && marker();
   }
 
   follow({ subscribe, getSnapshot }, listener) {
@@ -125,10 +164,13 @@ export class Link {
   }
 
   start() {
-    const { tell, options: { cache, ...options } } = this;
+    const { tell, options: { cache, outbox, ...options } } = this;
     const chat = this.chat = install(sdk, { ...options, previewBytes: PREVIEW_BYTES, fetch: (url, init) => this.fetch(url, init),
       // The store covers a reload before the cache has saved a message.
-      ...!options.visitor && { cache, store: site.tab() } });
+      ...!options.visitor && { cache, outbox: outbox && indexedDb(outbox), store: site.tab() } });
+    chat.im.connect = () => this.rests || chat.im.connectManager.connect(); // The adapter's first call comes after the first pace().
+    chat.im.chatManager.clientSeq = Math.floor(Math.random() * 2 ** 30); // Chats that share a connection need different numbers.
+    this.follow(chat.observe.unsent(), () => this.pace());
     this.follow(chat.observe.connection(), (link) => this.changed(link));
     this.follow(chat.observe.conversations(), (list, before) => this.listed(list, before));
     this.follow(chat.observe.unsent(), (list) => tell.onFailed(list.filter((m) => m.status === sdk.MessageStatus.Fail).map((m) => chatOf(m.channel))));
@@ -145,6 +187,7 @@ export class Link {
   // forGood: also removes what this browser has of the user.
   stop(forGood) {
     this.ended = true;
+    clearTimeout(this.helping);
     for (const remove of this.removers) remove();
     return forGood ? this.chat.signOut() : this.chat.close();
   }
@@ -160,9 +203,11 @@ export class Link {
     return this.queue(c, content);
   }
 
-  queue(c, content) {
-    return c.rootSeq ? this.chat.replyInThread({ channel: channelOf(c), messageSeq: c.rootSeq }, content)
-      : this.chat.im.chatManager.send(content, channelOf(c));
+  async queue(c, content) {
+    const message = await (c.rootSeq ? this.chat.replyInThread({ channel: channelOf(c), messageSeq: c.rootSeq }, content)
+      : this.chat.im.chatManager.send(content, channelOf(c)));
+    this.wake();
+    return message;
   }
 
   // Resolves with undefined if the browser cannot read the file as a picture. Its name gets the ending of the format that it has by then.
@@ -211,7 +256,7 @@ export class Link {
       onChange([...known.values()], view);
     });
     const { jump, older, newer, markSeen } = timeline;
-    return { jump, older, newer, markSeen, stop };
+    return { jump, older, newer, markSeen: (...all) => this.whileSeen(() => markSeen(...all)), stop };
   }
 
   async search(text, page) {
@@ -256,6 +301,9 @@ export class Link {
 
   retryNow() { this.chat.checkConnection(); }
   get hasUnsent() { return this.chat.observe.unsent().getSnapshot().length > 0; }
+  get isSending() { return this.chat.unsent().some(({ status }) => status === sdk.MessageStatus.Wait); }
+  get secret() { return this.chat.im.connectManager.dhPrivateKey; }
+  set secret(key) { this.chat.im.connectManager.dhPrivateKey = key; }
   get people() { return this.chat.people; }
   get rooms() { return this.chat.rooms; }
   members(c, limit) { return this.chat.members(channelOf(c), { limit }); }

@@ -21,7 +21,8 @@ export const keyOf = (id, type) => `${type}:${id}`;
 export class Store extends EventTarget {
   // robot: uid of the account that answers, '': there is none.  visitor: an anonymous viewer of one room.
   // room: a live room to list, although the server keeps no conversation for it.  cache: that of caching.js, if any.
-  constructor(api, config, { uid, token, robot, room = '', visitor = false, cache }) {
+  // outbox: without a cache, the name of a database for unsent messages.
+  constructor(api, config, { uid, token, robot, room = '', visitor = false, cache, outbox = /** @type {string | undefined} */ (undefined) }) {
     super();
     this.api = api;
     this.config = config;
@@ -40,7 +41,7 @@ export class Store extends EventTarget {
     this.ready = false;
     this.unread = 0; // in all chats that are not muted
     if (room) this.conversation(room, ROOM);
-    this.connection = new Link({ url: api.base, fetch: api.fetch, uid, token, visitor, cache, hideBlocked: !visitor }, {
+    this.connection = new Link({ url: api.base, fetch: api.fetch, uid, token, visitor, cache, outbox, hideBlocked: !visitor }, {
       onState: (s) => this.linkChanged(s),
       onSynced: () => this.attempt(this.greet()),
       onConversation: (row) => this.listed(row),

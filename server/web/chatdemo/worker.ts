@@ -1,9 +1,11 @@
-// The service worker, which lets the page load without a network. It keeps the page's own files and nothing else, so no
-// response of an API passes through it. The build writes their hashes into this script: after an upgrade of the server,
+// The service worker, which lets the demo or the element's frame load without a network. It keeps the page's own files and nothing
+// else, so no response of an API passes through it. The build writes their hashes into this script: after an upgrade of the server,
 // the browser therefore installs it anew, and the old files go.
 
-/** The hash of each file, by its address. The page itself is './'. */
+/** The hash of each file, by its address. It is empty for one that the server writes. */
 declare const FILES: Record<string, string>;
+/** The addresses at which the server is asked first, each with the file that stands in for it. */
+declare const FRESH: Record<string, string>;
 declare const VERSION: string;
 
 interface WorkerEvent extends Event {
@@ -32,11 +34,11 @@ async function activate(): Promise<void> {
 }
 
 // The server's page comes first, so that an upgrade shows with the next load.
-async function page(request: Request): Promise<Response> {
+async function page(request: Request, file: string): Promise<Response> {
   const fresh = fetch(request);
   const soon = await Promise.race([fresh.catch(() => undefined), new Promise<undefined>((done) => setTimeout(done, PATIENCE_MS))]);
   if (soon && soon.status < 500) return soon;
-  return await kept(addressOf('./')) ?? fresh;
+  return await kept(addressOf(file)) ?? fresh;
 }
 
 on('install', (event) => event.waitUntil(install()));
@@ -44,7 +46,9 @@ on('activate', (event) => event.waitUntil(activate()));
 on('fetch', (event) => {
   const { request, request: { url, method, mode } } = event;
   if (method !== 'GET') return;
-  if (mode === 'navigate' && ['./', 'index.html'].map(addressOf).includes(url.replace(/[?#].*/, ''))) event.respondWith(page(request));
+  const addresses = [url, mode === 'navigate' && url.replace(/[?#].*/, '')];
+  const [fresh] = addresses.flatMap((address) => Object.keys(FRESH).filter((file) => addressOf(file) === address));
+  if (fresh) event.respondWith(page(request, FRESH[fresh]));
   else if (Object.keys(FILES).map(addressOf).includes(url)) event.respondWith(kept(url).then((response) => response ?? fetch(request)));
 });
 

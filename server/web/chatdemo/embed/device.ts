@@ -1,8 +1,8 @@
 // What the frame stores. Where the browser denies it storage, the element keeps the drafts and unsent messages in the app's tab.
 import type { Item } from './messages.js';
-import { isOfOthers, removeItemsOfOthers, tabStorage } from './names.js';
+import { storage } from './names.js';
 
-export const mayStore = Boolean(tabStorage());
+export const mayStore = Boolean(storage('sessionStorage'));
 /** The frame's copy of what the element keeps. */
 const copy = new Map<string, string | null>();
 let standIn: Promise<void> | undefined;
@@ -34,16 +34,11 @@ export async function database(): Promise<void> {
   }));
 }
 
-export async function removeDatabases(isGone: (name: string) => boolean): Promise<void> {
-  if (!mayStore) return;
-  const names = (await indexedDB.databases()).map(({ name }) => name ?? '').filter(isGone);
-  await Promise.all(names.map((name) => new Promise((resolve, reject) => {
-    Object.assign(indexedDB.deleteDatabase(name), { onsuccess: resolve, onerror: reject });
-  })));
-}
-
-/** Removes what is stored of all users of this app, except these. */
-export function keepOnly(app: string, users: string[]): Promise<void> {
-  removeItemsOfOthers(app, users);
-  return removeDatabases((name) => isOfOthers(name, app, users));
+/** From now on, each of the user's databases is noted before it is opened, so that names.ts finds it in any browser. */
+export function noteDatabases(scope: string): void {
+  const { open } = IDBFactory.prototype;
+  IDBFactory.prototype.open = function openNoted(name, ...rest) {
+    if (name.includes(scope)) storage('localStorage')?.setItem(name, '');
+    return open.call(this, name, ...rest);
+  };
 }

@@ -6,11 +6,12 @@ import { endText } from '../link.js';
 import { announce, toast } from '../notices.js';
 import { site } from '../site.js';
 import { Store } from '../store.js';
-import { database, keepOnly, mayStore, removeDatabases, tabItems, takeItem } from './device.js';
-import { explain } from './faults.js';
-import { isListed, type State, type ToElement, type ToFrame } from './messages.js';
-import { scopeOf } from './names.js';
-import { INVITATION, Screen } from './screen.js';
+import { database, mayStore, noteDatabases, tabItems, takeItem } from './device.js';
+import { fault, type Fault } from './faults.js';
+import { INVITATION, isListed, type State, type ToElement, type ToFrame } from './messages.js';
+import { removeDatabases, scopeOf } from './names.js';
+import { Screen } from './screen.js';
+import { shareSockets, takeWire } from './socket.js';
 import settings from 'wkim-config';
 
 const AUTH_FAIL = 2;
@@ -26,14 +27,14 @@ let caching: typeof Caching | null | undefined;
 let givenToken = '';
 let tokenRefusal = '';
 let unread: number | undefined;
-let [isCached, hasSwept, hasEnded] = [false, false, false];
+let [isCached, isDrawn, isSynced, hasEnded] = [false, false, false, false];
 
 const post = (message: ToElement): void => parent.postMessage(message, app === 'null' ? '*' : app);
 const wantsCache = (): boolean => state.offline && Boolean(caching);
 
-function end(code: string, message: string): void {
+function end(why: Fault): void {
   hasEnded = true;
-  post({ type: 'ended', code, message });
+  post({ type: 'ended', fault: why });
 }
 
 // The adapter calls this again when the server has refused the token.
@@ -46,28 +47,31 @@ async function token(): Promise<string> {
 }
 
 // The adapter would try an unusable address for ever, and does not pass on why a token is refused.
+// A sign-out cannot empty the browser's HTTP cache, so no file may get into that.
 async function request(url: string, init: RequestInit): Promise<Response> {
-  const response = await fetch(url, init);
+  const response = await fetch(url, url.endsWith('/file/links') ? { ...init, body: JSON.stringify({ ...JSON.parse(init.body as string), no_store: true }) } : init);
   const isRoute = response.ok && url.endsWith('/route');
   const body = (isRoute || response.status === 401) && await response.clone().json().catch(() => undefined);
   if (response.status === 401) tokenRefusal = body?.msg ?? '';
   try {
     if (isRoute && body) checkAddress(body);
   } catch (error) {
-    end('unavailable', (error as Error).message);
+    end({ code: 'unavailable', message: (error as Error).message });
   }
   return response;
 }
 
 function observe(of: Store): void {
   if (of !== store || hasEnded) return;
-  const { link } = of as Store & { link: { reason?: number } };
+  const { link } = of as Store & { link: { state: string; reason?: number } };
   if (endText(link)) {
-    if (link.reason === AUTH_FAIL) end('token_refused', explain('tokenRefused', tokenRefusal || endText(link)));
-    else end('session_ended', endText(link));
+    const shown = endText(link);
+    end(link.reason === AUTH_FAIL ? fault('token_refused', 'tokenRefused', tokenRefusal || shown) : { code: 'session_ended', message: shown, shown });
     return;
   }
-  if (of.ready && of.unread !== unread) post({ type: 'unread', total: unread = of.unread });
+  // The total of a chat that has been resting is old, and another may have told a newer one meanwhile.
+  if (link.state !== 'online') [isSynced, unread] = [false, undefined];
+  if (isSynced && of.unread !== unread) post({ type: 'unread', total: unread = of.unread });
   screen.observe();
   if (isCached !== wantsCache()) connect();
 }
@@ -80,22 +84,37 @@ function connect(): void {
   const scope = scopeOf(app, session?.uid ?? '');
   const [before, items] = [store, tabItems(scope, post)];
   Object.assign(site, { scope, tab: () => items });
+  if (session && !before) {
+    noteDatabases(scope);
+    shareSockets(post, () => (store as Store).connection);
+  }
   store = undefined;
   screen.use();
   before?.stop();
   if (isCached) removeDatabases((name) => name.startsWith(scope)).catch(() => store?.emit('problem', t('notRemoved')));
-  [isCached, givenToken] = [offline, ''];
+  [isCached, isDrawn, givenToken] = [offline, false, ''];
   const api = Object.assign(apiOf(config, { api: base, token: '' }), { fetch: request });
-  const next = store = new Store(api, config, { uid, token, robot: '', visitor: !session, cache: offline ? caching?.cacheIn(scope) : undefined });
+  const next = store = new Store(api, config, { uid, token, robot: '', visitor: !session, cache: offline ? caching?.cacheIn(scope) : undefined,
+    outbox: mayStore && !offline ? scope : undefined });
   announce(next);
+  next.addEventListener('ready', () => { isSynced = true; });
   for (const cause of ['list', 'link', 'ready', 'people', 'messages']) next.addEventListener(cause, () => queueMicrotask(() => observe(next)));
   next.start();
-  screen.use(next);
+  pace();
+}
+
+/** A chat that has never been in view is not drawn, and so loads no messages. */
+function pace(): void {
+  store?.connection.pace(state);
+  if (!store || isDrawn || state.isResting) return;
+  isDrawn = true;
+  screen.use(store);
 }
 
 async function loadCaching(): Promise<void> {
   caching = await import('../caching.js').catch(() => null);
   if (!caching) toast(t('notKept'));
+  navigator.serviceWorker?.register('worker.js').catch(() => undefined); // Without it, the chat needs the node to start.
   if (!hasEnded) update(state);
 }
 
@@ -108,32 +127,25 @@ function update(next: State): void {
   if (needsCaching) void loadCaching();
   if (next.session === undefined || (needsCaching && !store)) return;
   if (!next.session && !(next.room && config.visitor_suffix)) {
-    end('no_token', explain(next.room ? 'noViewers' : 'notSignedIn'));
+    end(fault('no_token', next.room ? 'noViewers' : 'notSignedIn'));
     return;
   }
-  if (next.session && next.users && !hasSwept) {
-    hasSwept = true;
-    keepOnly(app, next.users).catch(() => store?.emit('problem', t('notRemoved')));
-  }
   connect();
-}
-
-async function clear(users: string[]): Promise<void> {
-  hasEnded = true;
-  screen.use();
-  await store?.stop(true);
-  await keepOnly(app, users);
+  pace();
 }
 
 addEventListener('message', ({ source, origin, data }: MessageEvent<ToFrame>) => {
-  if (source !== parent || parent === window || !/^(state|item|renewed|clear)$/.test(data?.type)) return;
+  if (source !== parent || parent === window || !/^(state|item|renewed|wire)$/.test(data?.type)) return;
   app = origin;
-  if (!isListed(origin, config.origins, location.origin)) end('origin_refused', explain('originRefused', origin));
-  else if (data.type === 'clear') void clear(data.users).then(() => true, () => false).then((ok) => post({ type: 'cleared', ok }));
+  if (!isListed(origin, config.origins, location.origin)) end(fault('origin_refused', 'originRefused', origin));
+  else if (data.type === 'wire') takeWire(data.id, data.wire);
   else if (data.type === 'item') takeItem(data);
   else if (data.type === 'renewed') for (const done of renewals.splice(0)) done(data.failure);
   else if (!hasEnded && (!store || store.visitor || data.state.session?.uid === store.uid)) update(data.state);
 });
+
+// The app's tab keeps unsent texts across a reload, but not beyond its own end.
+if (!mayStore) addEventListener('beforeunload', (event) => store?.connection.isSending && event.preventDefault());
 
 // The views move the focus as the user works. This one rule keeps all of them from taking it away from the app.
 const { focus } = HTMLElement.prototype;
@@ -141,5 +153,5 @@ HTMLElement.prototype.focus = function focusWithin(options) {
   if (document.hasFocus()) focus.call(this, options);
 };
 Object.assign(site, { isDemo: false, database, raise: (type: 'action' | 'select', detail: unknown) => post({ type, detail }),
-  invitation: () => state.page.split('#')[0] + INVITATION });
+  invitation: () => state.inviteUrl + INVITATION });
 parent.postMessage({ type: 'ready' }, '*');

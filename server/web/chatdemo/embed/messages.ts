@@ -1,7 +1,12 @@
-// What the element (embed.ts) and its frame (frame.ts) tell each other.
+// What the app's page and its frames tell each other: an element and its chat (frame.ts), and the page and its service frame (service.ts).
+import type { Fault } from './faults.js';
+
+/** The fragment of an invitation's link begins with this. */
+export const INVITATION = '#wkim-join?';
 
 export interface Session {
   uid: string;
+  /** It is empty while the chat shows what the device has, because the app cannot be reached. */
   token: string;
 }
 
@@ -9,8 +14,10 @@ export interface Session {
 export interface State {
   /** Null for an anonymous viewer, and missing until the app has answered. A frame has one user for its whole life. */
   session?: Session | null;
-  /** The users of all elements on the page, once they are known. What is stored of anybody else is removed. */
-  users?: string[];
+  /** Nobody can see the element, or its user is in doubt. The chat then connects only to send what waits. */
+  isResting: boolean;
+  /** It rests, or lies behind something else. Nothing is marked as read. */
+  isCovered: boolean;
   user: string;
   group: string;
   room: string;
@@ -35,8 +42,10 @@ export interface State {
   color: string;
   accent: string;
   visibility: string;
-  /** The address of the app's page. */
-  page: string;
+  /** The page that the links of invitations open. */
+  inviteUrl: string;
+  /** The parameters of the invitation in the page's address, if it has one. */
+  invitation: string;
 }
 
 /** A change of a draft or of the unsent messages, where the frame may store nothing itself. Null removes the item. */
@@ -46,22 +55,58 @@ export interface Item {
   value: string | null;
 }
 
+/** One packet on a chat's socket. Without `data`, the socket has ended. The first that goes up has `address`, and both first ones have `secret`. */
+export interface Wire {
+  data?: Uint8Array;
+  address?: string;
+  secret?: Uint8Array;
+}
+
 export type ToFrame =
   | Item
+  | { type: 'wire'; id: string; wire: Wire }
   | { type: 'state'; state: State }
   /** Answers 'renew'. The state has the new token, unless the app could not be reached. */
-  | { type: 'renewed'; failure?: string }
-  | { type: 'clear'; users: string[] };
+  | { type: 'renewed'; failure?: string };
 
 export type ToElement =
   | Item
-  | { type: 'ready' | 'renew' }
+  | { type: 'wire'; id: string; wire: Wire }
+  | { type: 'ready' }
+  | { type: 'renew' }
   | { type: 'unread'; total: number }
   /** The element raises an event of this name. */
   | { type: 'action' | 'select'; detail: unknown }
-  | { type: 'cleared'; ok: boolean }
-  /** After 'ended', the element removes the frame and shows the message. After 'refused', the frame shows it. */
-  | { type: 'ended' | 'refused'; code: string; message: string };
+  /** The element removes the frame, and says why. */
+  | { type: 'ended'; fault: Fault }
+  /** The frame itself shows that it cannot open a chat. */
+  | { type: 'refused'; code: string; message: string };
+
+/** What a tab that holds a user's connection wants of it. */
+export interface Wish {
+  token: string;
+  isVisible: boolean;
+  /** A chat in this tab is in view, and so will connect. */
+  expectsChat: boolean;
+}
+
+export type Call =
+  /** Removes what is stored of all users but these. */
+  | { type: 'clear'; users: string[] }
+  | { type: 'post'; session: Session; path: string; body: object };
+
+export type ToService =
+  | Call & { id: number }
+  | { type: 'hub'; uid: string; wish?: Wish }
+  | { type: 'up'; uid: string; from: string; wire: Wire };
+
+export type FromService =
+  | { type: 'ready' }
+  | { type: 'done'; id: number; error?: string }
+  | { type: 'down'; uid: string; to: string[]; wire: Wire }
+  | { type: 'total'; uid: string; total: number }
+  | { type: 'renew'; uid: string }
+  | { type: 'refused'; uid: string; why: string };
 
 /** `origins` is clientApi.origins, and `server` the origin of the client API. */
 export function isListed(origin: string, origins: string[], server: string): boolean {

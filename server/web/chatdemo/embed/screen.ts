@@ -21,7 +21,8 @@ interface Wanted {
   code?: string;
 }
 
-export const INVITATION = '#wkim-join?';
+/** The app's address keeps an invitation, so the tab notes the one that the user has answered. */
+const ANSWERED = 'invitation';
 
 function namedChats({ user, group, room }: State): Wanted[] {
   return [{ id: user, type: PERSON }, { id: group, type: GROUP }, { id: room, type: ROOM }].filter(({ id }) => id);
@@ -34,8 +35,7 @@ function selectedChat({ selected }: State): Wanted | undefined {
 }
 
 function invitation(state: State): Wanted | undefined {
-  const { hash } = new URL(state.page);
-  const params = new URLSearchParams(hash.startsWith(INVITATION) ? hash.slice(INVITATION.length) : '');
+  const params = new URLSearchParams(state.invitation);
   const id = params.get('channel');
   const fits = namedChats(state).length === 0 || id === state.group;
   return id && fits ? { id, type: GROUP, code: params.get('code') ?? '' } : undefined;
@@ -114,7 +114,8 @@ export class Screen {
       words: JSON.stringify([state.lang, state.texts, state.hide]) };
     // The element reflects the user's choice into `selected`, which then names the chat that is open already.
     const isSelected = now.selected !== before.selected && now.selected !== chatName(this.shown);
-    if (now.chats !== before.chats) this.draw(store, invitation(state) ?? named ?? selectedChat(state));
+    const offered = site.tab().getItem(ANSWERED) === state.invitation ? undefined : invitation(state);
+    if (now.chats !== before.chats) this.draw(store, offered ?? named ?? selectedChat(state));
     else if (now.words !== before.words) this.draw(store, isSelected ? selectedChat(state) : this.shown);
     else if (isSelected) this.leaveFor(store, selectedChat(state));
   }
@@ -148,6 +149,7 @@ export class Screen {
 
   /** The user opens a chat, or goes back to the list. */
   private choose(store: Store, chat?: Wanted): void {
+    if (this.shown?.code !== undefined) site.tab().setItem(ANSWERED, this.state.invitation);
     const isOther = chatName(chat) !== chatName(this.shown) || this.shown?.code !== undefined;
     this.show(store, site.staysInChat ? namedChats(this.state)[0] : chat);
     if (isOther && !site.staysInChat) site.raise('select', chatName(chat));

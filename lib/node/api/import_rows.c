@@ -195,14 +195,17 @@ static int import_group(struct importing *i, const struct wk_item *item)
 {
     if (!im_roles_valid(item->channel_type, item->value))
         return import_leave_out(i, item, "its value is not the roles of a group");
-    if (im_roles_from(item->value).url.n) {
-        const int rc = wk_api_require_level(i->node, WK_LEVEL_9, "a group's url");
+    struct im_roles roles = im_roles_from(item->value);
+    /* Failing here would leave a node that neither starts nor can be upgraded. */
+    if (roles.url.n && wkim_node_level(i->node) < WK_LEVEL_9) {
+        const int rc = import_leave_out(i, item, "only its url: that needs `wkim-server upgrade`");
 
         if (rc != WKIM_OK)
             return rc;
+        roles.url.n = 0;
     }
     im_channel_key_encode(&i->row, item->channel_type, item->channel_id);
-    wk_buf_bytes(&i->row, item->value.p, item->value.n);
+    im_roles_encode(&i->row, &roles);
     return import_put(i, item, IM_IMPORT_GROUP);
 }
 

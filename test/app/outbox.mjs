@@ -133,9 +133,43 @@ async function stores({ check, deviceOf, becomes, storedBy }) {
   });
 }
 
+// Three tabs write, reload and lose their network at random. No file is lost unless only a store keeps the outbox.
+async function walk({ deviceOf, becomes, storedBy }, place, seed) {
+  let state = seed * 7919;
+  const pick = (list) => list[Math.floor((state = state * 48271 % 2147483647) / 2147483647 * list.length)];
+  const device = await deviceOf(`walk-${place}-${seed}`);
+  const [{ uid }, written, trace] = [device, [], []];
+  const open = () => device.open(PLACES[place](device));
+  const note = (kind) => written[written.push(`${kind} ${written.length}`) - 1];
+  const saved = ({ clientMsgNo }) => eventually('it is saved', () => device.text.includes(clientMsgNo) && !device.text.includes('"saving"'));
+  const steps = {
+    text: async (tab) => saved(await tab.send(uid, 2, note('text'))),
+    photo: async (tab) => saved(await caption(tab, await sendFile(tab, uid, note('photo')), note('caption'))),
+    reload(tab) {
+      device.close(tab);
+      return open();
+    },
+    network: () => (device.online ? device.disconnect() : device.connect()),
+  };
+  for (let tabs = 0; tabs < 3; tabs++) await open();
+  while (trace.length < 30) await steps[trace[trace.push(pick(Object.keys(steps))) - 1]](pick(device.tabs));
+  await device.connect();
+  await becomes(() => device.tabs.flatMap(statesOf).filter((one) => one.endsWith('Wait')), [], String(trace));
+  const stored = await storedBy(uid, uid);
+  const lost = written.filter((words) => !stored.includes(words));
+  const isExcused = (words) => place === 'store' && !words.startsWith('text');
+  const lacksPhoto = (words, i) => words.startsWith('caption') && stored[i - 1] !== `photo ${words.split(' ')[1] - 1}`;
+  same([stored, lost.filter((words) => !isExcused(words)), stored.filter(lacksPhoto)], [written.filter((words) => stored.includes(words)), [], []]);
+  await becomes(() => device.tabs.map(statesOf), Array(3).fill(lost.map((words) => `${words} Fail`)), String(trace));
+  return `${stored.length} stored, ${lost.length} shown as failed`;
+}
+
 export async function outbox(world) {
   const named = { ...world, check: (name, body) => world.check(`outbox: ${name}`, body) };
   for (const place of Object.keys(PLACES)) await captions(named, place);
   for (const place of Object.keys(PLACES).slice(1)) await reloads(named, place);
   await stores(named);
+  for (let seed = 1; seed <= Number(process.env.SEEDS ?? 1); seed++) {
+    for (const place of ['store', 'outbox']) await named.check(`${place}: a random model with three tabs, seed ${seed}`, () => walk(world, place, seed));
+  }
 }

@@ -8,6 +8,7 @@
 import type * as wk from 'wukongimjssdk';
 import { ApiError } from './api.js';
 import { toBase64 } from './bytes.js';
+import { readsCanvasTruly } from './canvas.js';
 import { pictureClass } from './content.js';
 import type { Sdk } from './context.js';
 import { TO_UPLOAD } from './file_ids.js';
@@ -20,8 +21,6 @@ const SIDE_MAX = 2560;
 const SHORT_SIDE_MIN = 1280;
 /** What Safari on a phone can draw. */
 const CANVAS = { side: 16_384, pixels: 4096 * 4096 };
-/** Some browsers add a little noise to what a page reads from a canvas, which does a picture no harm. */
-const PROBE = { side: 8, colour: [200, 100, 50, 255], tolerance: 8 };
 /** The preview is sharp at 320 CSS pixels on a dense screen. The thumbnail is a blur to show meanwhile. */
 const PREVIEW = { side: 640, bytes: 48_000 };
 const THUMBNAIL = { side: 32, bytes: 2000 };
@@ -67,14 +66,6 @@ function draw(source: ImageBitmap | HTMLCanvasElement, maxSide: number, orientat
   painter.setTransform(a, b, c, d, canvas.width / 2, canvas.height / 2);
   painter.drawImage(source, -width / 2, -height / 2, width, height);
   return canvas;
-}
-
-function readsCanvasTruly(): boolean {
-  const { side, colour, tolerance } = PROBE;
-  const painter = painterOf(Object.assign(document.createElement('canvas'), { width: side, height: side }));
-  painter.fillStyle = `rgb(${colour.slice(0, 3)})`;
-  painter.fillRect(0, 0, side, side);
-  return painter.getImageData(0, 0, side, side).data.every((value, at) => Math.abs(value - colour[at % 4]) <= tolerance);
 }
 
 /** The length of the longer side after shrinking. */

@@ -1,4 +1,5 @@
 // The editor of one's own or a group's name and picture.
+import { readsCanvasTruly } from '../../../bindings/typescript/src/canvas.js';
 import { PERSON, ROOM } from './api.js';
 import { formDialog } from './controls.js';
 import { avatar, h, icon } from './dom.js';
@@ -26,6 +27,7 @@ interface PictureField {
 
 export function pictureUpload(id: string, logo: string): PictureField {
   let chosen: Promise<HTMLCanvasElement | '' | undefined> = Promise.resolve(undefined);
+  let original: File | undefined;
   const preview = avatar(id, 'large');
   const error = h('p', { class: 'error', role: 'alert' });
   const show = <T extends HTMLElement | ''>(picture: T): T => {
@@ -35,8 +37,8 @@ export function pictureUpload(id: string, logo: string): PictureField {
     return picture;
   };
   const input = h('input', { type: 'file', id: 'avatar-file', accept: 'image/*', hidden: true, onchange: () => {
-    const before = chosen;
-    chosen = square(input.files[0]).then(show, () => { error.textContent = t('noPicture'); return before; });
+    const [before, [file]] = [chosen, input.files];
+    chosen = square(file).then((canvas) => { original = file; return show(canvas); }, () => { error.textContent = t('noPicture'); return before; });
   } });
   const remove = h('button', { class: 'link small', type: 'button', id: 'remove-picture',
     onclick: () => { chosen = Promise.resolve(show('')); } }, t('removePicture'));
@@ -46,6 +48,7 @@ export function pictureUpload(id: string, logo: string): PictureField {
       title: t('choosePicture'), onclick: () => input.click() }, preview), input, remove, error),
     async value() {
       const canvas = await chosen;
+      if (canvas && !readsCanvasTruly()) return original; // The adapter removes its metadata.
       return canvas && new Promise<Blob | undefined>((done) => canvas.toBlob((blob) => done(blob ?? undefined), 'image/jpeg', 0.9));
     },
   };

@@ -167,7 +167,7 @@ async function writing(page) {
     await page.reload();
     await page.waitForSelector('.replying:has-text("Agreed")');
     assert.equal((await page.inputValue('#compose')).length, 6000);
-    assert.match(await page.textContent('#too-long'), /5999/);
+    assert.match(await page.textContent('#too-long'), /5,999/);
     await page.setViewportSize({ width: 390, height: 780 });
     await accessible(page, 'phone-draft');
     await page.setViewportSize({ width: 1180, height: 760 });

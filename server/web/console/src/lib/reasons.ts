@@ -60,6 +60,7 @@ const CHINESE: Record<string, ((reason: Reason) => string) | undefined> = {
   attachments_backlog: (r) => `节点 ${r.node} 有附件等待删除`,
   attachments_lost: (r) => `节点 ${r.node} 发现 ${r.n} 个附件丢失或损坏`,
   backup_failed: (r) => `节点 ${r.node} 最近一次备份失败`,
+  backup_of_predecessor: () => '本集群从空数据启动，备份任务保留着前一个集群的最后一个备份',
   attachments_differ: (r) => `节点 ${r.node} 与节点 ${r.n} 的附件目录不同，已拒绝上传`,
   connections_refused: (r) => `节点 ${r.node} 已满，拒绝了 ${r.n} 个连接`,
   logins_failing: (r) => `节点 ${r.node} 因槽不可用拒绝了 ${r.n} 个连接`,

@@ -13,7 +13,7 @@ import { dropSession, go, isRevisited, loadSession, route, saveSession } from '.
 import { sidebar } from './sidebar.js';
 import { Store } from './store.js';
 import { thread } from './thread.js';
-import { applyLanguage, applyTheme } from './tools.js';
+import { applyLanguage, applyTheme, toolButtons } from './tools.js';
 
 const root = document.getElementById('app');
 let config;
@@ -113,7 +113,7 @@ function welcome() {
 
 function showChat() {
   clearViews();
-  side = store.visitor ? null : sidebar({ store, onOpen: openChat, onSignOut: signOut, onRedraw: render });
+  side = store.visitor ? null : sidebar({ store, onOpen: openChat, onSignOut: signOut, footer: toolButtons(render) });
   if (store.visitor) document.title = t('title');
   const pane = h('div', { class: 'pane' });
   root.replaceChildren(h('main', { class: side ? 'chat' : 'chat watching' }, side?.node, pane));

@@ -10,7 +10,6 @@ import { linkLine } from './link.js';
 import { summary } from './quote.js';
 import { searchDialog } from './search.js';
 import { site } from './site.js';
-import { toolButtons } from './tools.js';
 
 function digest(store, c) {
   const m = c.last;
@@ -62,7 +61,8 @@ function rowOf(store, c, onOpen) {
   };
 }
 
-export function sidebar({ store, onOpen, onSignOut, onRedraw }) {
+// footer: the demo's buttons for language and theme.
+export function sidebar({ store, onOpen, onSignOut, footer = [] }) {
   const rows = new WeakMap();
   const list = h('ul', { class: 'chat-list', 'aria-label': t('chats') });
   const note = h('p', { class: 'soft note' });
@@ -114,7 +114,7 @@ export function sidebar({ store, onOpen, onSignOut, onRedraw }) {
     h('div', { class: 'row tools' }, tools),
     h('nav', { class: 'chat-nav', 'aria-label': t('chats') }, inMessages, list, note),
     site.isDemo && h('footer', { class: 'row foot' },
-      h('div', { class: 'invite' }, otherTab({ with: store.uid }, icon('tab'), t('somebodyElse'))), toolButtons(onRedraw)));
+      h('div', { class: 'invite' }, otherTab({ with: store.uid }, icon('tab'), t('somebodyElse'))), footer));
   return {
     node,
     stop() {

@@ -18,7 +18,7 @@ const EMOJI = ['👍', '❤️', '😂', '🎉', '😮', '🙏'];
 
 function editDialog(store: Store, c: Chat, m: Message): void {
   const seen = { ...m };
-  const field = h('textarea', { id: 'edit-text', dir: 'auto', rows: 4, value: m.text,
+  const field = h('textarea', { id: 'edit-text', rows: 4, value: m.text,
     'aria-label': t('editMessage') });
   const submit = async () => {
     const text = field.value.trim();

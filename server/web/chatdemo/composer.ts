@@ -66,7 +66,7 @@ interface Composer extends View {
 export function composer(store: Store, c: Chat, onSignIn: () => void): Composer {
   const { draft } = c;
   const prompt = c.rootSeq ? 'replyInThread' : 'message';
-  const field: HTMLTextAreaElement = h('textarea', { id: idIn(c, 'compose'), dir: 'auto', rows: 1, value: draft.text,
+  const field: HTMLTextAreaElement = h('textarea', { id: idIn(c, 'compose'), rows: 1, value: draft.text,
     'aria-label': t(prompt), 'aria-controls': idIn(c, 'completion') });
   const button = h('button', { class: 'round', type: 'submit', id: idIn(c, 'send'), 'aria-label': t('send'), title: t('send') }, icon('send'));
   const [lock, names, quote] = [lockView(store, c, onSignIn), completion(store, c, field), quoteView(store, c, () => draft.reply)];

@@ -26,7 +26,7 @@ async function makeGroup(store, name, uids, picture, unknown) {
 export function newChatDialog({ store, onStart }) {
   const { api, uid } = store;
   let mode = 'person';
-  const id = h('input', { id: 'chat-id', dir: 'auto', maxlength: 100, autocapitalize: 'none', autocomplete: 'off',
+  const id = h('input', { id: 'chat-id', maxlength: 100, autocapitalize: 'none', autocomplete: 'off',
     spellcheck: 'false' });
   const idLabel = h('label', { for: 'chat-id' });
   const contacts = suggestions(store, id, open, () => false);

@@ -18,7 +18,8 @@ export function handleOf(store, uid) {
 }
 
 export function initials(name) {
-  return name.split(/\s+/, 2).map((word) => /[\p{L}\p{N}]/u.exec(word)?.[0] ?? '').join('').toUpperCase() || ([...name][0] ?? '?');
+  const words = /^\p{Script=Arabic}/u.test(name) ? 1 : 2; // Two Arabic letters would join into a word.
+  return name.split(/\s+/, words).map((word) => /[\p{L}\p{N}]/u.exec(word)?.[0] ?? '').join('').toUpperCase() || ([...name][0] ?? '?');
 }
 
 // A picture over initials. At the normal size, a person who is online has a dot.

@@ -60,7 +60,7 @@ export async function profileDialog(store: Store, group?: Chat): Promise<void> {
   const before: Profile = store.directory.profile(id, type);
   const picture = store.config.files ? pictureUpload(id, before.logo) : undefined;
   const name = h('input', { id: 'profile-name', maxlength: 100, autocomplete: 'off', autofocus: true, value: before.name,
-    dir: 'auto', readonly: before.name_locked });
+    readonly: before.name_locked });
   const submit = async (): Promise<void> => {
     const changes = { name: name.value.trim() === before.name ? undefined : name.value.trim(), avatar: await picture?.value() };
     if (group && changes.name === '') throw new Error(t('idMissing'));

@@ -25,7 +25,7 @@ export function noticeView(c: Chat): View {
 }
 
 function noticeDialog(store: Store, c: Chat): void {
-  const field = h('textarea', { id: 'notice-text', dir: 'auto', rows: 3, maxlength: NOTICE_MAX, value: c.room?.extra, 'aria-label': t('notice') });
+  const field = h('textarea', { id: 'notice-text', rows: 3, maxlength: NOTICE_MAX, value: c.room?.extra, 'aria-label': t('notice') });
   formDialog({ title: t('notice'), verb: t('save'), submit: () => store.connection.setProfile({ extra: field.value.trim() }, c) },
     field, h('p', { class: 'hint' }, t('noticeAbout')));
 }

@@ -69,7 +69,7 @@ function shades({ accent, properties }: State, isDark: boolean): Record<string, 
     const own = rgbOf(accent);
     Object.assign(colors, { accent: readableOn(panel, own), 'accent-soft': mix(panel, own, 0.12), mine: readableOn(WHITE, own),
       'mine-soft': mix(WHITE, own, 0.1) });
-    setWall(mix(panel, own, 0.1));
+    setWall(mix(mix(panel, BLACK, isDark ? 0.45 : 0), own, 0.1));
   }
   if (bubble) colors['mine-text'] = colors['mine-soft'] = contrast(bubble, BLACK) > contrast(bubble, WHITE) ? BLACK : WHITE;
   return colors;

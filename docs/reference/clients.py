@@ -1,4 +1,5 @@
 """Makes the pages on what clients receive: events.md from events.toml, and payloads.md from payloads.toml.
+It also makes element-texts.md, from the English texts of <wkim-chat>.
 
 The library writes its events in several places and has no table of them.  So this script checks that every event that
 lib names has a row, and that lib names every event, event field and command of the tables.
@@ -43,6 +44,19 @@ def render(name: str, whole: Table) -> str:
     return page(f"docs/reference/{name}.toml", parts)
 
 
+def element_texts() -> str:
+    def between(file: str, start: str, end: str) -> str:
+        return (ROOT / "server/web/chatdemo" / file).read_text(encoding="utf-8").partition(start)[2].partition(end)[0]
+
+    source = between("texts.en.js", "TEXTS = {", "\n};") + between("texts.notes.js", "en: {", "},")
+    texts = sorted(re.findall(r"(\w+): '([^']*)'", source), key=lambda entry: entry[0].lower())
+    return page("server/web/chatdemo/texts.en.js", [
+        "# The element's texts",
+        "These are the keys for the [property `texts`](../features/element-shaping.md#your-own-words) of `<wkim-chat>`, with their English "
+        "texts.\nThe element fills in the words in braces. Besides these keys, `reason` with any number names a reason code, as in `reason200`.",
+        table(["Key", "English"], ([f"`{key}`", text] for key, text in texts))])
+
+
 def problems(events: Table, payloads: Table) -> Iterator[str]:
     source = "".join(path.read_text(encoding="utf-8") for folder in ("im", "node", "proto")
                      for path in ROOT.glob(f"lib/{folder}/**/*.[ch]"))
@@ -59,7 +73,8 @@ def problems(events: Table, payloads: Table) -> Iterator[str]:
 
 def main() -> bool:
     tables = {name: tomllib.loads((FOLDER / f"{name}.toml").read_text(encoding="utf-8")) for name in ("events", "payloads")}
-    return write_or_check({f"{name}.md": render(name, whole) for name, whole in tables.items()}, problems(**tables))
+    pages = {f"{name}.md": render(name, whole) for name, whole in tables.items()}
+    return write_or_check(pages | {"element-texts.md": element_texts()}, problems(**tables))
 
 
 if __name__ == "__main__":

@@ -117,10 +117,10 @@ const tests = {
 
   async 'refusals and failures are told in words for users'() {
     await host.node.group('strict', ['eva', 'seller']);
-    for (const payload of [{ type: 101, content: 'Has it arrived?' }, { type: 102, order: 7 }, { type: 1, content: 'A lamp' }]) await post('seller', 'strict', payload);
+    for (const payload of [{ type: 101, content: 'Has it arrived?' }, { type: 102, order: 7 }]) await post('seller', 'strict', payload);
     await post('', 'strict', { type: 1000, content: '{0} has joined' });
     await open(element('eva', 'selected="group:strict"'), async (page, chat) => {
-      await shows(chat, 'Has it arrived?', TEXTS.unsupported, 'A lamp');
+      await shows(chat, 'Has it arrived?', TEXTS.unsupported);
       await setTexts(page, { reason200: 'no phone numbers{unknown}' });
       for (const code of [200, 201]) await say(chat, `refuse ${code}`);
       await eventually(async () => (await all(chat, '.why')).map((text) => text.split(' · ')[0]),
@@ -130,7 +130,7 @@ const tests = {
       await chat.waitForSelector('.reaction');
       await host.node.post('/group/member', { channel_id: 'strict', channel_type: 2, member: 'eva', mute_until: -1 });
       await eventually(() => all(chat, '#locked'), [TEXTS.youMuted]);
-      await chat.fill('#search', 'lamp');
+      await chat.fill('#search', 'arrived');
       await page.route('**/usersearch', (route) => route.abort());
       await chat.press('#search', 'Enter');
       host.cutSockets();
@@ -284,7 +284,7 @@ const tests = {
     await open(`<link rel="stylesheet" href="/look.css"><main lang="de-CH">${element('lia', 'user="seller"')}</main>`, async (page, chat) => {
       const time = async (lang) => eventually(() => chat.textContent('.meta time'), await chat.evaluate(([tag, at]) =>
         new Date(at * 1000).toLocaleTimeString(tag, { hour: 'numeric', minute: '2-digit' }), [lang, (await host.node.history('lia', 'seller', 1)).messages[0].timestamp]));
-      await eventually(() => chat.getAttribute('#compose', 'placeholder'), 'Nachricht schreiben');
+      await eventually(() => chat.getAttribute('#compose', 'placeholder'), 'Nachricht');
       assert.match(await style(chat, '#compose', 'font'), /^17px.* Georgia, serif/);
       assert.equal(await chat.getAttribute('html', 'lang'), 'de-CH');
       for (const lang of ['fi', 'ar-EG', 'not a tag']) {

@@ -4,7 +4,7 @@ import { install } from 'wkim-client';
 import { indexedDb } from 'wkim-client/indexeddb';
 import * as sdk from 'wukongimjssdk';
 import { ROOM } from './api.js';
-import { describe, FILE, references, TEXT } from './content.js';
+import { describe, FILE, references } from './content.js';
 import { site } from './site.js';
 
 const [AUTH_FAIL, BANNED] = [2, 19];
@@ -260,7 +260,7 @@ export class Link {
   }
 
   async search(text, page) {
-    const found = await this.chat.search(text, { payload_types: [TEXT], page });
+    const found = await this.chat.search(text, { page });
     return { ...found, messages: found.messages.map(plain) };
   }
 

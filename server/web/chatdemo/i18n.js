@@ -48,6 +48,10 @@ export function t(key, values) {
   return text.replace(/\{(\w+)\}/g, (_, name) => inserted(values?.[name] ?? '', text));
 }
 
+export function isTextKey(key) {
+  return key in TEXTS || key in NOTES.en || /^reason\d+$/.test(key);
+}
+
 export function reasonText(code) {
   return t(`reason${code}`) || t(code >= MODERATORS_REASONS_FROM ? 'reasonModerated' : 'reasonOther');
 }

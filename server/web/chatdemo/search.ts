@@ -5,6 +5,7 @@ import { nameOf } from './face.js';
 import { agoText, t } from './i18n.js';
 import { unformatted } from './formatting.js';
 import type { Message, OpenChat, Store } from './model.js';
+import { summary } from './quote.js';
 import { textOf } from './stream.js';
 
 const PATIENCE_MS = 10_000; // The server gives up after 8 seconds.
@@ -27,7 +28,7 @@ function hitRow(store: Store, m: Message, query: string, onclick: () => void): H
       h('span', { class: 'row' }, h('span', { class: 'name', dir: 'auto' }, nameOf(store, m.channelId, m.channelType)),
         h('time', { class: 'soft small' }, agoText(m.at))),
       h('span', { class: 'hit-text', dir: 'auto' }, h('bdi', null, nameOf(store, m.from)), ': ',
-        highlighted(unformatted(textOf(m) ?? '', m.imported), query)))));
+        highlighted(unformatted(textOf(m) ?? summary(m), m.imported), query)))));
 }
 
 export function searchDialog({ store, query, onOpen }: { store: Store; query: string; onOpen: OpenChat }): void {

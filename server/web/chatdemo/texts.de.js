@@ -42,7 +42,7 @@ export const TEXTS = {
   stopped: 'Die Antwort wurde gestoppt.',
   thinking: 'Denkt nach…',
   reasoning: 'Gedankengang',
-  message: 'Nachricht schreiben',
+  message: 'Nachricht',
   messageLater: 'Wird gesendet, sobald du online bist',
   send: 'Senden',
   sending: 'wird gesendet',

@@ -42,7 +42,7 @@ export const TEXTS = {
   stopped: 'Se detuvo la respuesta.',
   thinking: 'Pensando…',
   reasoning: 'Razonamiento',
-  message: 'Escribe un mensaje',
+  message: 'Mensaje',
   messageLater: 'Se enviará cuando haya conexión',
   send: 'Enviar',
   sending: 'enviando',

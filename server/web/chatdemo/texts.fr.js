@@ -42,7 +42,7 @@ export const TEXTS = {
   stopped: 'La réponse a été arrêtée.',
   thinking: 'Réflexion…',
   reasoning: 'Raisonnement',
-  message: 'Écrire un message',
+  message: 'Message',
   messageLater: 'Envoi dès le retour de la connexion',
   send: 'Envoyer',
   sending: 'envoi en cours',

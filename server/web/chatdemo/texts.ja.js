@@ -42,7 +42,7 @@ export const TEXTS = {
   stopped: '回答は停止されました。',
   thinking: '考え中…',
   reasoning: '思考過程',
-  message: 'メッセージを入力',
+  message: 'メッセージ',
   messageLater: '接続後に送信されます',
   send: '送信',
   sending: '送信中',

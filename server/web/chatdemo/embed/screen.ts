@@ -2,7 +2,7 @@
 import { GROUP, PERSON, ROOM } from '../api.js';
 import { whyLocked } from '../composer.js';
 import { h } from '../dom.js';
-import { setLanguage, t } from '../i18n.js';
+import { isTextKey, setLanguage, t } from '../i18n.js';
 import { invitationView } from '../invitation.js';
 import { sidebar } from '../sidebar.js';
 import { chatName, KINDS, site } from '../site.js';
@@ -23,6 +23,8 @@ interface Wanted {
 
 /** The app's address keeps an invitation, so the tab notes the one that the user has answered. */
 const ANSWERED = 'invitation';
+
+const HIDEABLE = ['new-chat', 'search', 'settings', 'members'];
 
 function namedChats({ user, group, room }: State): Wanted[] {
   return [{ id: user, type: PERSON }, { id: group, type: GROUP }, { id: room, type: ROOM }].filter(({ id }) => id);
@@ -48,6 +50,14 @@ function mistake(state: State, uid: string, chat?: Wanted): [string, string] | u
   if (chat?.type === PERSON && chat.id === uid) return [t('ownChat'), explain('ownChat')];
   if (!chat && state.selected && !selectedChat(state)) return [t('choose'), explain('badSelected', state.selected)];
   return undefined;
+}
+
+// A misspelt word would silently have no effect.
+function warnOfUnknown({ hide, texts }: State): void {
+  const words = hide.filter((word) => !HIDEABLE.includes(word));
+  const keys = Object.keys(texts).filter((key) => !isTextKey(key));
+  if (words.length) globalThis.console.warn(`<wkim-chat>: hide takes ${HIDEABLE.join(', ')}, but not ${words.join(', ')}`);
+  if (keys.length) globalThis.console.warn(`<wkim-chat>: there are no texts with the keys ${keys.join(', ')}`);
 }
 
 // Closing a dialog would take the focus back from the app.
@@ -112,6 +122,7 @@ export class Screen {
     const [named] = namedChats(state);
     const now = this.drawn = { chats: JSON.stringify([namedChats(state), invitation(state)]), selected: named ? '' : state.selected,
       words: JSON.stringify([state.lang, state.texts, state.hide]) };
+    if (now.words !== before.words) warnOfUnknown(state);
     // The element reflects the user's choice into `selected`, which then names the chat that is open already.
     const isSelected = now.selected !== before.selected && now.selected !== chatName(this.shown);
     const offered = site.tab().getItem(ANSWERED) === state.invitation ? undefined : invitation(state);

@@ -496,6 +496,7 @@ int wk_restore_command(const wkim_config *cfg, const struct wk_options *o, const
                                       .progress = backup_show_loading, .user = &l, .config = cfg,
                                       .files_from = o->files_from, .files = &files,
                                       .missing = backup_note_missing, .no_files = o->no_files,
+                                      .rehearsal = o->rehearsal,
                                       .damaged = backup_note_damaged, .quick = o->quick};
     char when[40] = "";
     struct tm tm;
@@ -515,6 +516,11 @@ int wk_restore_command(const wkim_config *cfg, const struct wk_options *o, const
     printf("%s: %s has all %u slots as of %s\n", command,
            node ? "the cluster" : data_dir ? data_dir : piped ? "the input" : dir, b.slots, when);
     printf("%s: %llu messages\n", command, (unsigned long long)b.messages);
+    if (o->rehearsal)
+        printf("restore: this is a rehearsal. It never deletes attachments, sends no webhooks, and "
+               "copies nothing into a folder that has another cluster's attachments\n");
+    if (o->rehearsal && files.left_out == WKIM_LEFT_OUT_FOLDER)
+        files.left_out = WKIM_LEFT_OUT_NOTHING; /* The advice to copy them would do harm. */
     backup_tell_restored(command, &files, &l);
     if (data_dir && !wk_process_warn_if_not_kept())
         printf("restore: start it as a node alone; empty nodes may then join it\n");

@@ -68,7 +68,7 @@ struct wk_options {
     unsigned keep;                                /* 0: not given */
     const char *const *restic_options, *failed;   /* what follows "--"; a reason, or NULL */
     int yes;                                      /* proceed, recover */
-    int online;                                   /* restore */
+    int online, rehearsal;                        /* restore */
     const char *skip_seq;                         /* restore: digits; NULL: not given */
     int ignore_missing, daemon, no_stdout, strict, verbose, ok_to_stop;
     int stop_timeout_s;

@@ -31,6 +31,8 @@ struct RestoreOptions {
     std::function<void(std::string_view file_id)> missing{};
     // Gets the id of each attachment of the backup that is damaged. May be empty.
     std::function<void(std::string_view file_id)> damaged{};
+    // Makes a trial copy, which never deletes attachments, and sends no webhooks or notifications.
+    bool rehearsal = false;
 };
 
 struct ExportFiles {
@@ -82,6 +84,7 @@ template <class F> Result<BackupResult> load_backup(F function, const RestoreOpt
     o.config = config->get();
     o.files = &done.files;
     o.no_files = what.no_files;
+    o.rehearsal = what.rehearsal;
     o.user = &state;
     o.missing = [](void *user, const char *file_id) {
         State &s = *static_cast<State *>(user);

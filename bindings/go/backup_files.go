@@ -106,6 +106,8 @@ type RestoreOptions struct {
 	NoFiles  bool // leave the attachments out
 	// OnMissing gets the id of each attachment that messages carry and the backup lacks.
 	OnMissing func(fileID string)
+	// Rehearsal makes a trial copy, which never deletes attachments, and sends no webhooks or notifications.
+	Rehearsal bool
 }
 
 // CheckBackupWith is CheckBackup that also looks at the attachments. Those that the backup lacks are no error:
@@ -161,7 +163,8 @@ func loadBackup(ctx context.Context, dir string, o RestoreOptions, do func(*C.wk
 	defer a.free()
 	out := C.wkim_backup{size: C.sizeof_wkim_backup}
 	options := C.wkim_restore_options{size: C.sizeof_wkim_restore_options, dir: a.cString(dir), skip_seq: C.uint64_t(o.SkipSeq),
-		config: config, files: newBackupFiles(&a), no_files: C.int32_t(flag(o.NoFiles)), missing: missingFileCallback}
+		config: config, files: newBackupFiles(&a), no_files: C.int32_t(flag(o.NoFiles)), missing: missingFileCallback,
+		rehearsal: C.int32_t(flag(o.Rehearsal))}
 	t := transfer{onMissingFile: o.OnMissing}
 	if _, err := t.run(func(user unsafe.Pointer, _ *C.wkim_import_counts) C.int {
 		options.user = user

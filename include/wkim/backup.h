@@ -194,6 +194,11 @@ typedef struct wkim_restore_options {
      * the cluster serves.  It needs config or an embedded node, and no data_dir.  dir may also be a
      * folder of backups.  Those that no backup has intact count as `missing`. */
     int32_t lost_files;
+    /* Not 0: the result is a copy for a trial.  It never deletes attachments, sends no webhooks or
+     * notifications, and makes no backups.  It is at the newest feature level, which `node` must
+     * have reached.  A folder that another cluster has filled gets no attachments. */
+    int32_t rehearsal;
+    int32_t reserved2;
 } wkim_restore_options;
 /* Restores into a data directory as wkim_backup_load does, or into a running cluster.  Until that
  * is whole, its calls fail with WKIM_EAGAIN; repeat an interrupted restore through any node.

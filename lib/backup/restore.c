@@ -17,6 +17,7 @@
 #include "cluster/cluster.h"
 #include "config/first_start.h"
 #include "im/directory.h"
+#include "im/owner.h"
 
 #define MARKER "RESTORING" /* a file in the data directory, until all is on disk */
 #define REPLICAS_NAME WK_LIT("restored_replicas") /* a node row of one byte */
@@ -27,6 +28,7 @@ struct restore {
     const char *dir;
     enum { FROM_FOLDER, FROM_FILE, FROM_STREAM } from;
     int fd;    /* of a file or stream */
+    bool is_rehearsal;
     bool skim; /* the rows are skipped */
     wkim_backup_progress_fn progress;
     void *user;
@@ -357,6 +359,8 @@ static int restore_store(struct restore *r, const char *path)
     r->state.backup = wk_backup_head_id(&r->newest);
     if (r->newest.level < WK_LEVEL_FLOOR)
         r->newest.level = WK_LEVEL_FLOOR;
+    if (r->is_rehearsal) /* An earlier release would take the copy for the original. */
+        r->newest.level = WK_LEVEL_NEWEST;
     if (rc == WKIM_OK)
         rc = wk_store_raise_level(store, r->newest.level, r->err);
     if (rc == WKIM_OK)
@@ -366,6 +370,8 @@ static int restore_store(struct restore *r, const char *path)
             wk_slot_store_alone(r->txn, i, &r->newest.applied[i]);
             im_forget_nodes(r->txn, i);
             im_restored_put(r->txn, i, &r->state);
+            if (r->is_rehearsal)
+                im_rehearsal_put(r->txn, i);
         }
         const uint8_t replicas = (uint8_t)r->newest.replicas;
         if (replicas)
@@ -464,6 +470,8 @@ static int restore_locked(struct restore *r, const char *data_dir)
         rc = restore_log(r, log);
     if (rc == WKIM_OK)
         rc = wk_restore_files_copy(&r->files, r->err);
+    if (rc == WKIM_OK && !wk_folder_put(data_dir, IM_OWNER_HOME, WK_LIT("0\n")))
+        rc = wk_backup_errno(r->err, data_dir);
     if (rc == WKIM_OK) /* or the node would take its next start for an upgrade */
         (void)wk_first_start_note(data_dir, wk_clock_wall_ms(NULL));
     return rc == WKIM_OK ? restore_mark(data_dir, false, r->err) : rc;
@@ -538,6 +546,7 @@ int wk_backup_read(const wkim_restore_options *o, const struct wk_backup_sink *s
     r->progress = o->progress;
     r->user = o->user;
     r->sink = sink;
+    r->is_rehearsal = o->rehearsal;
     r->chooses_skip = !o->skip_seq && (data_dir || sink);
     if (o->skip_seq != WKIM_SKIP_SEQ_NONE)
         r->skip_seq = r->chooses_skip ? SKIP_LEAST : o->skip_seq;

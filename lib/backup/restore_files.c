@@ -59,6 +59,27 @@ static int files_find_target(struct wk_restore_files *f, wkim_error *err)
     return is_usable < 0 ? is_usable : WKIM_OK;
 }
 
+/* A rehearsal would put back what the original has deleted or erased since the backup. */
+static int files_spare_original(struct wk_restore_files *f, wkim_error *err)
+{
+    struct wk_files_source folder = { .root = f->to };
+    struct wk_buf first_page = WK_BUF_INIT;
+    char key[PATH_MAX], note[PATH_MAX];
+    int rc = wk_backup_path(key, f->to, "meta/key", err);
+
+    if (rc == WKIM_OK)
+        rc = wk_backup_path(note, f->to, "meta/new", err);
+    if (rc == WKIM_OK && wk_folder_has(key) != 0 && wk_folder_has(note) <= 0)
+        rc = wk_files_read(&folder, "", 0, &first_page, err);
+    if (first_page.n) {
+        wk_free(f->to);
+        f->to = NULL;
+    }
+    wk_files_source_fini(&folder);
+    wk_buf_fini(&first_page);
+    return rc;
+}
+
 int wk_restore_files_begin(struct wk_restore_files *f, const wkim_restore_options *o,
                            bool is_folder, wkim_error *err)
 {
@@ -73,6 +94,8 @@ int wk_restore_files_begin(struct wk_restore_files *f, const wkim_restore_option
 
     if (rc == WKIM_OK && restores && *f->from && !o->no_files && place == WKIM_LEFT_OUT_FOLDER)
         rc = files_find_target(f, err);
+    if (rc == WKIM_OK && f->to && o->rehearsal)
+        rc = files_spare_original(f, err);
     f->compares = (o->files || o->missing) && !o->no_files && place != WKIM_LEFT_OUT_BUCKET;
     if (!*f->from)
         f->result.left_out = place;

@@ -237,21 +237,49 @@ void wk_sigv4_get(struct wk_buf *out, const struct wk_s3 *s3, wkim_slice object,
     wk_buf_fini(&disposition);
 }
 
-void wk_sigv4_delete(struct wk_buf *out, const struct wk_s3 *s3, wkim_slice object)
+static void sigv4_parameter(struct wk_buf *query, const char *name, wkim_slice value)
 {
-    sigv4_url(out, s3,
-              &(struct request){ .method = "DELETE", .header_names = "host", .object = object });
+    if (!value.n)
+        return;
+    wk_buf_printf(query, "&%s=", name);
+    sigv4_escape(query, value);
 }
 
-void wk_sigv4_list(struct wk_buf *out, const struct wk_s3 *s3, wkim_slice prefix)
+static void sigv4_plain_url(struct wk_buf *out, const struct wk_s3 *s3, const char *method,
+                            wkim_slice object, struct wk_buf *query_take)
+{
+    const struct request r = { .method = method,
+                               .header_names = "host",
+                               .more_query = wk_buf_slice(query_take),
+                               .object = object };
+
+    sigv4_url(out, s3, &r);
+    out->oom |= query_take->oom;
+    wk_buf_fini(query_take);
+}
+
+void wk_sigv4_delete(struct wk_buf *out, const struct wk_s3 *s3, wkim_slice object,
+                     wkim_slice version)
 {
     struct wk_buf query = WK_BUF_INIT;
 
-    wk_buf_printf(&query, "&list-type=2&max-keys=%d&prefix=", WK_SIGV4_LIST_KEYS);
-    sigv4_escape(&query, prefix);
-    sigv4_url(out, s3,
-              &(struct request){
-                  .method = "GET", .header_names = "host", .more_query = wk_buf_slice(&query) });
-    out->oom |= query.oom;
-    wk_buf_fini(&query);
+    sigv4_parameter(&query, "versionId", version);
+    sigv4_plain_url(out, s3, "DELETE", object, &query);
+}
+
+/* The signature needs the parameters in the order of their names. */
+void wk_sigv4_list(struct wk_buf *out, const struct wk_s3 *s3, const struct wk_sigv4_listing *l)
+{
+    struct wk_buf query = WK_BUF_INIT;
+
+    sigv4_parameter(&query, l->of_versions ? "key-marker" : "continuation-token", l->after);
+    if (!l->of_versions)
+        wk_buf_printf(&query, "&list-type=2");
+    wk_buf_printf(&query, "&max-keys=%d", WK_SIGV4_LIST_KEYS);
+    sigv4_parameter(&query, "prefix", l->prefix);
+    if (l->of_versions) {
+        sigv4_parameter(&query, "version-id-marker", l->after_version);
+        wk_buf_printf(&query, "&versions=");
+    }
+    sigv4_plain_url(out, s3, "GET", WK_LIT(""), &query);
 }

@@ -29,8 +29,17 @@ void wk_sigv4_get(struct wk_buf *out, const struct wk_s3 *s3, wkim_slice object,
 /* The same, with the Content-Disposition that such a URL holds. */
 void wk_sigv4_get_as(struct wk_buf *out, const struct wk_s3 *s3, wkim_slice object,
                      wkim_slice disposition);
-void wk_sigv4_delete(struct wk_buf *out, const struct wk_s3 *s3, wkim_slice object);
-/* Lists the first WK_SIGV4_LIST_KEYS objects whose names begin with the prefix. */
+/* With a version, that one is deleted for good. */
+void wk_sigv4_delete(struct wk_buf *out, const struct wk_s3 *s3, wkim_slice object,
+                     wkim_slice version);
+
+/* Lists up to WK_SIGV4_LIST_KEYS objects, or versions, whose names begin with the prefix. */
 #define WK_SIGV4_LIST_KEYS 100
-void wk_sigv4_list(struct wk_buf *out, const struct wk_s3 *s3, wkim_slice prefix);
+struct wk_sigv4_listing {
+    wkim_slice prefix;
+    bool of_versions;
+    /* The last page has named them: its continuation token, or its two markers for versions. */
+    wkim_slice after, after_version;
+};
+void wk_sigv4_list(struct wk_buf *out, const struct wk_s3 *s3, const struct wk_sigv4_listing *l);
 #endif

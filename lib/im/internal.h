@@ -413,6 +413,7 @@ struct im {
     struct wk_rates slow_mode;               /* by live channel and uid */
     _Atomic uint64_t restore_serial; /* of the newest known restore state, << 1 | closed */
     _Atomic uint64_t restore_epoch, restore_bytes;
+    _Atomic bool is_rehearsal; /* owner.h */
     struct im_restore_news *restore_news; /* import/restore_news.c; may be NULL */
     _Atomic bool keep_stopped;
     _Atomic uint64_t keep_epoch, keep_unflushed; /* erased since the store was flushed for it */

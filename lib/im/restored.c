@@ -2,6 +2,7 @@
 #include "im/file_requests.h"
 #include "im/frees.h"
 #include "im/internal.h"
+#include "im/owner.h"
 #include "store/txn.h"
 
 #define KEY WK_LIT("s")
@@ -69,7 +70,7 @@ bool im_restore_keeps(wkim_slice key)
 {
     static const uint8_t tables[] = { WK_TABLE_APPLIED,   WK_TABLE_VALUE, IM_TABLE_HOLDER,
                                       IM_TABLE_DELIVERED, IM_TABLE_KICK,  IM_TABLE_SECRETS,
-                                      IM_TABLE_RESTORE };
+                                      IM_TABLE_RESTORE,   IM_TABLE_REHEARSAL };
 
     return key.n && memchr(tables, key.p[0], sizeof(tables));
 }
@@ -90,7 +91,9 @@ int im_restored_load(struct im_slot *is)
 
     if (is->restored.loaded)
         return WKIM_OK;
-    const int rc = im_restored_get(wk_slot_store(is->slot), wk_slot_id(is->slot), &s);
+    int rc = im_restored_get(wk_slot_store(is->slot), wk_slot_id(is->slot), &s);
+    if (rc == WKIM_OK)
+        rc = im_rehearsal_note(is->im, wk_slot_store(is->slot), wk_slot_id(is->slot));
     if (rc == WKIM_OK)
         restored_take(is, &s);
     return rc;
@@ -167,6 +170,7 @@ void im_restore_note_stored(struct im *im)
     for (uint32_t i = 0; i < wk_cluster_slot_count(im->opt.cluster); i++) {
         if (im_restored_get(wk_cluster_store(im->opt.cluster), i, &s) == WKIM_OK)
             im_restore_note(im, i, &s);
+        (void)im_rehearsal_note(im, wk_cluster_store(im->opt.cluster), i);
     }
 }
 

@@ -4,6 +4,7 @@
 #ifndef WK_NODE_ADMIT_H
 #define WK_NODE_ADMIT_H
 #include "im/refusal.h"
+#include "im/owner.h"
 #include "node/node.h"
 
 #define WK_STAGES_CLIENT ((1u << WK_SEND_STAGES) - 1)
@@ -11,7 +12,10 @@
 
 static inline uint32_t wk_stages_enabled(const struct wkim_node *n)
 {
-    return atomic_load_explicit(&n->stages_enabled, memory_order_acquire);
+    const uint32_t stages = atomic_load_explicit(&n->stages_enabled, memory_order_acquire);
+    const uint32_t webhook = stages & 1u << WK_SEND_STAGE_WEBHOOK;
+
+    return webhook && im_is_rehearsal(n->im) ? stages & ~webhook : stages;
 }
 
 struct wk_sender {

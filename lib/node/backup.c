@@ -1,5 +1,6 @@
 /* A backup, on a thread of its own: backup_gather.c supplies the rows, and lib/backup writes them
  * into a file or hands them to the reader of a stream. */
+#include "im/owner.h"
 #include "node/reply.h"
 #include <stdio.h>
 #include <stdlib.h>
@@ -397,6 +398,9 @@ static int backup_start(struct wkim_node *n, const wkim_backup_options *o, wkim_
     struct wk_backups *all = n->backup;
     uint64_t id;
 
+    if (im_is_rehearsal(n->im))
+        return wk_refuse(WKIM_EUNSUPPORTED, "a rehearsal makes no backups, because they could "
+                                            "displace those of the original");
     if (all->job && !all->job->done)
         return wk_refuse(WKIM_EBUSY, "a backup into %s is under way",
                          *all->job->dir ? all->job->dir : "a stream");

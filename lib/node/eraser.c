@@ -3,13 +3,14 @@
 #include "im/erasure/erasure.h"
 #include "im/restored.h"
 #include "node/files/deleter.h"
-#include "node/files/peers.h"
+#include "node/files/owner.h"
 #include "node/reply.h"
 #include "node/task.h"
 #include <stdio.h>
 #include <wkim/file.h>
 
 #define RETRY_MS 500
+#define FILES_RETRY_MS 2000
 #define WARN_MS 60000
 #define CALLS_AT_ONCE 256
 #define FILES_LEFT 1 /* The erasure has removed all rows. */
@@ -218,9 +219,7 @@ static int eraser_step(struct wk_eraser *e)
             return FILES_LEFT;
         /* Files come last, so that a folder in trouble does not keep the user's messages. */
         wkim_file_prefix(uid, prefix);
-        rc = wk_file_peers_erase(t, prefix);
-        if (rc == WKIM_OK)
-            rc = wk_file_deleter_erase(t, prefix);
+        rc = wk_file_deleter_erase(t, prefix);
         if (rc != WKIM_OK)
             return rc;
         s->finished_ms = wk_clock_wall_ms(t->node->clock);
@@ -277,14 +276,12 @@ static int eraser_set_restore(struct wk_task *t, const struct im_restore_state *
     return wk_task_wait(t, NULL);
 }
 
-/* Removes the rows of all users who wait for their erasure, and opens the slots, slot 0 last.  The
- * program that has restored them may have ended before it told the other slots. */
-static int eraser_end_restore(struct wk_eraser *e, struct im_restore_state *restore)
+/* Removes the rows of all users who wait for their erasure, and leaves their files for later.
+ * WKIM_ENOTFOUND with an empty e->uid: it has reached the end of the queue. */
+static int eraser_remove_all_rows(struct wk_eraser *e)
 {
-    struct wk_task *t = &e->task;
-    const uint32_t slots = wk_cluster_slot_count(t->node->cluster);
     struct wk_buf from = WK_BUF_INIT;
-    int rc = eraser_set_restore(t, restore, 1, slots);
+    int rc = WKIM_OK;
 
     e->leaves_files = true;
     while (rc == WKIM_OK && (rc = eraser_resume(e, wk_buf_slice(&from))) == FILES_LEFT) {
@@ -295,6 +292,19 @@ static int eraser_end_restore(struct wk_eraser *e, struct im_restore_state *rest
     }
     e->leaves_files = false;
     wk_buf_fini(&from);
+    return rc;
+}
+
+/* Removes those rows, and opens the slots, slot 0 last.  The program that has restored them may
+ * have ended before it told the other slots. */
+static int eraser_end_restore(struct wk_eraser *e, struct im_restore_state *restore)
+{
+    struct wk_task *t = &e->task;
+    const uint32_t slots = wk_cluster_slot_count(t->node->cluster);
+    int rc = eraser_set_restore(t, restore, 1, slots);
+
+    if (rc == WKIM_OK)
+        rc = eraser_remove_all_rows(e);
     const bool is_queue_done = rc == WKIM_ENOTFOUND && !e->uid.n && eraser_is_in_charge(t->node);
 
     if (!is_queue_done)
@@ -314,7 +324,14 @@ static int eraser_work(struct wk_eraser *e)
         return WKIM_ENOTFOUND;
     if (eraser_get_awaiting_restore(e->task.node, &restore))
         rc = eraser_end_restore(e, &restore);
-    return rc == WKIM_OK ? eraser_resume(e, WK_LIT("")) : rc;
+    if (rc == WKIM_OK)
+        rc = eraser_resume(e, WK_LIT(""));
+    /* Files may wait for an hour, or for the operator.  The messages of later users must not. */
+    if (rc == WKIM_EAGAIN && wk_file_owner_holds_back(e->task.node)) {
+        (void)eraser_remove_all_rows(e);
+        (void)wk_task_sleep(&e->task, FILES_RETRY_MS);
+    }
+    return rc;
 }
 
 static void *eraser_run(void *arg)

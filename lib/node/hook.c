@@ -4,6 +4,7 @@
 #include "hook/hook.h"
 #include "config/compat.h"
 #include "config/config.h"
+#include "im/owner.h"
 #include "node/hook_late.h"
 #include "node/hook_push.h"
 #include "node/hook_request.h"
@@ -122,11 +123,17 @@ static void hook_refreshed(struct wk_webhook_request *r, bool send)
 
 static void hook_send(void *user, struct wk_webhook_request *r)
 {
-    r->owner = user;
-    if (r->event == WK_WEBHOOK_PUSH)
+    const struct wk_node_hook_machine *h = r->owner = user;
+
+    /* The receivers are those of the original.  The request counts as taken, so its rows end. */
+    if (im_is_rehearsal(h->node->im) && !r->requeued) {
+        r->ok = true;
+        hook_release(r);
+    } else if (r->event == WK_WEBHOOK_PUSH) {
         wk_node_push_refresh(user, r, hook_refreshed);
-    else
+    } else {
         wk_node_hook_refresh(user, r, hook_refreshed);
+    }
 }
 
 static void hook_send_again(struct wk_shard *s, struct wk_post *p)

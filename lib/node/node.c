@@ -29,6 +29,7 @@
 #include "node/files/check.h"
 #include "node/files/deleter.h"
 #include "node/files/dir.h"
+#include "node/files/owner.h"
 #include "node/hook.h"
 #include "node/level.h"
 #include "node/last_members.h"
@@ -614,6 +615,7 @@ int wkim_node_wait_ready(wkim_node *n, int timeout_ms)
     if (wk_node_links_want_restart(n))
         return wk_refuse(WKIM_EAGAIN,
                          "it belongs to a cluster with another cluster.slotCount: make it anew");
+    wk_file_owner_await(n);
     return wk_node_links_seeds(n) == WKIM_EDENIED
                ? wk_refuse(WKIM_EDENIED,
                            "the nodes of cluster.seed are of another cluster than its data")
@@ -644,6 +646,7 @@ void wkim_node_free(wkim_node *n)
     if (n->started)
         (void)wkim_node_stop(n, 10000);
     wk_file_check_free(n);
+    wk_file_owner_stop(n);
     wk_file_dir_stop(n);
     wk_file_deleter_stop(n->file_deleter);
     for (uint32_t i = 0; n->per && n->shards && i < n->n_shards; i++)
@@ -657,7 +660,9 @@ void wkim_node_free(wkim_node *n)
     }
     wk_eraser_free(n->eraser);
     wk_file_deleter_free(n->file_deleter);
+    wk_file_owner_end(n);
     wk_file_dir_free(n);
+    wk_file_owner_free(n);
     wk_listen_free(n);
     wk_node_links_free(n);
     wk_node_hook_free(n);
@@ -737,10 +742,12 @@ int wk_node_start_watched(wkim_node *n, const struct wk_start_watch *watch)
         rc = wk_fail(err, WKIM_ENOMEM, "files: out of memory");
     if (rc == WKIM_OK && !n->world && !n->started)
         rc = wk_file_dir_new(n, err);
+    if (rc == WKIM_OK && !n->world && !n->started)
+        rc = wk_file_owner_new(n, err);
     if (rc == WKIM_OK)
         rc = node_start(n, watch, err);
     if (rc == WKIM_OK)
-        rc = wk_file_dir_start(n, err);
+        rc = wk_file_owner_start(n, err);
     if (rc == WKIM_OK)
         rc = wk_file_check_start(n, err);
     return (int)wk_error_end(rc);

@@ -307,6 +307,7 @@ struct wkim_node {
     struct wk_backups *backup;     /* NULL before the start, and in a simulation */
     struct wk_eraser *eraser;      /* likewise */
     struct wk_file_deleter *file_deleter; /* likewise */
+    struct wk_file_owner *file_owner; /* likewise, and unless there is a folder or bucket */
     struct wk_file_dir *file_dir;  /* likewise, and unless files.dir is used */
     struct wk_file_check *_Atomic file_check; /* NULL until a node with file_dir has started */
     struct wk_audit audit;

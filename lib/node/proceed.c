@@ -5,6 +5,7 @@
 #include <stdio.h>
 
 #include "control/recovery.h"
+#include "node/files/owner.h"
 #include "node/refusals.h"
 #include "node/reply.h"
 #include "node/second_cluster.h"
@@ -12,6 +13,7 @@
 #define CREATE "create_cluster"
 #define REPLACE "replace_data"
 #define KEEP "keep_cluster"
+#define TAKE "take_attachments"
 #define NOTHING "this node waits for nothing that can be given up: see `wkim-server status`"
 
 static void proceed_name_nodes(const struct wk_note *note, char *out, size_t cap)
@@ -116,9 +118,27 @@ static void proceed_describe_second(wkim_node *n, struct wk_proceeding *out)
                    nodes, proceed_warn_of_single_voter(n));
 }
 
+static void proceed_for_attachments(wkim_node *n, wkim_slice confirmed, struct wk_proceeding *out)
+{
+    const char *gives_up = wk_file_owner_offer(n);
+
+    if (!gives_up)
+        return;
+    out->action = TAKE;
+    (void)snprintf(out->text, sizeof(out->text), "%s", gives_up);
+    if (!wk_slice_eq(confirmed, WK_LIT(TAKE)))
+        return;
+    wk_log(&n->log, WK_LOG_WARN, "node", "proceeds", "action=%s text=\"%s\"", TAKE, gives_up);
+    wk_file_owner_choose(n);
+}
+
 void wk_node_proceed(wkim_node *n, wkim_slice confirmed, struct wk_proceeding *out)
 {
     *out = (struct wk_proceeding){ .text = NOTHING };
+    if (wkim_node_ready(n) && !wk_cluster_is_apart(n->cluster))
+        proceed_for_attachments(n, confirmed, out);
+    if (out->action)
+        return;
     if (!n->control || !n->second_cluster)
         return;
     const struct wk_control_wait wait = wk_control_wait(n->control);

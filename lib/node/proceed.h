@@ -4,7 +4,7 @@
 #include <wkim/node.h>
 
 struct wk_proceeding {
-    const char *action; /* create_cluster, replace_data or keep_cluster; NULL: there is none */
+    const char *action; /* as POST /cluster/proceed names it; NULL: there is none */
     char text[600];     /* what it gives up, or why there is none */
 };
 

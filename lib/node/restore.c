@@ -4,6 +4,7 @@
 #include "backup/lost.h"
 #include "backup/restore.h"
 #include "base/hash.h"
+#include "base/level.h"
 #include "base/sized.h"
 #include "node/node.h"
 
@@ -17,6 +18,7 @@ struct run {
     uint32_t slot_count;
     uint64_t frames, unsaved_bytes; /* read so far; sent since the checkpoint */
     uint32_t digest;
+    bool is_rehearsal;
     bool closed;   /* this run has left the cluster closed so far */
     bool finishes; /* it only opens what an earlier run has stored */
     bool names_skip; /* its caller has said how many numbers to skip */
@@ -119,6 +121,9 @@ static int restore_check(void *user, const struct wk_backup_head *head)
         rc = im_restore_state_decode(&r->state, status.state);
     if (rc != WKIM_OK)
         return rc;
+    if (r->is_rehearsal && wkim_node_level(r->window.node) < WK_LEVEL_9)
+        return wk_refuse(WKIM_EUNSUPPORTED,
+                         "a rehearsal needs feature level 9: run `wkim-server upgrade` first");
     r->slot_count = status.slot_count;
     if (r->slot_count != head->slot_count)
         return wk_refuse(WKIM_ECONFIG,
@@ -180,6 +185,14 @@ static int restore_clear(struct run *r)
     return rc;
 }
 
+/* Every slot has it before any opens, so no webhook of the backup is ever sent. */
+static int restore_rehearse(struct run *r)
+{
+    for (uint32_t slot = 0; r->is_rehearsal && slot < r->slot_count; slot++)
+        (void)wk_restore_send(&r->window, slot, IM_REHEARSE, &(struct wk_buf)WK_BUF_INIT);
+    return wk_restore_drain(&r->window);
+}
+
 static int restore_begin(void *user, const struct wk_backup_head *head)
 {
     struct run *r = user;
@@ -190,6 +203,7 @@ static int restore_begin(void *user, const struct wk_backup_head *head)
         return rc;
     r->finishes = r->state.phase == IM_RESTORE_WHOLE;
     if (r->finishes) {
+        (void)restore_rehearse(r);
         (void)restore_set(r, 1, r->slot_count);
         rc = restore_open(r);
         return rc == WKIM_OK && r->state.backup != backup ? restore_refuse_data(r) : rc;
@@ -202,7 +216,8 @@ static int restore_begin(void *user, const struct wk_backup_head *head)
     if (rc != WKIM_OK)
         return rc;
     r->state.backup = backup;
-    return restore_enter(r, IM_RESTORE_LOADING);
+    (void)restore_enter(r, IM_RESTORE_LOADING);
+    return restore_rehearse(r);
 }
 
 /* ---- the rows, and the end ------------------------------------------------------------------- */
@@ -290,7 +305,7 @@ static int restore_end(void *user, const struct wk_backup_head *head,
 
 static int restore_online(const wkim_restore_options *o, wkim_backup *out)
 {
-    struct run r = { .window.node = o->node, .names_skip = o->skip_seq != 0 };
+    struct run r = { .window.node = o->node, .is_rehearsal = o->rehearsal, .names_skip = o->skip_seq != 0 };
     const struct wk_backup_sink sink = { restore_check, restore_begin, restore_rows, restore_end,
                                          &r };
     int rc = wkim_queue_new(&r.window.queue);

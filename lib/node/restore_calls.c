@@ -20,7 +20,8 @@ int wk_restore_call(wkim_node *n, uint32_t slot, uint16_t op, wkim_slice request
 
     if (rc != WKIM_OK)
         return rc;
-    if (op < IM_RESTORE_GET || op > IM_RESTORE_ROWS || slot >= wk_cluster_slot_count(n->cluster))
+    const bool is_known = op == IM_REHEARSE || (op >= IM_RESTORE_GET && op <= IM_RESTORE_ROWS);
+    if (!is_known || slot >= wk_cluster_slot_count(n->cluster))
         return wk_refuse(WKIM_EINVAL, "a restore has no operation %u for slot %u", op, slot);
     wk_buf_bytes(&in, request.p, request.n);
     return wk_api_send(n, op, slot, &in, WK_REPLY_JSON, NULL, WK_LIT(""), q, tag);

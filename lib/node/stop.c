@@ -21,6 +21,7 @@
 #include "node/files/check.h"
 #include "node/files/deleter.h"
 #include "node/files/dir.h"
+#include "node/files/owner.h"
 #include "node/hook.h"
 #include "node/links.h"
 #include "node/plain.h"
@@ -149,6 +150,7 @@ static void stop_leave(const struct stop *s, bool takes_calls)
     n->stop_timeout_ms = s->timeout_ms;
     wk_eraser_stop(n->eraser);
     wk_file_check_stop(n);
+    wk_file_owner_stop(n);
     wk_file_dir_stop(n);
     wk_file_deleter_stop(n->file_deleter);
     wk_scrub_stop(n);

@@ -7,6 +7,8 @@
 #include "base/clock.h"
 #include "base/error.h"
 #include "base/mem.h"
+#include "im/owner.h"
+#include "node/node.h"
 #include "registry/driver.h"
 
 #define RETRY_MS 1000
@@ -108,7 +110,8 @@ static void *registry_run(void *user)
     struct wk_registry *r = user;
 
     (void)pthread_setname_np(pthread_self(), "wk-registry");
-    while (!r->host.loop.stop) {
+    /* The registry is the original's, whose nodes would find a rehearsal there. */
+    while (!r->host.loop.stop && !im_is_rehearsal(r->host.node->im)) {
         json_t *addresses = json_array();
         wkim_error result = { 0 };
 

@@ -9,7 +9,7 @@ import tempfile
 import threading
 import unittest
 from typing import Any
-from urllib.parse import parse_qs, urlsplit
+from urllib.parse import parse_qsl, urlsplit
 
 import server as srv
 from file_store import Owner, fetch, in_folder, put, start, stored, troubles
@@ -26,6 +26,8 @@ class Bucket(http.server.ThreadingHTTPServer):
         super().__init__(("127.0.0.1", 0), BucketRequest)
         self.objects: dict[str, bytes] = {}
         self.refuses = ""   # a part of the request lines that get 403
+        self.passed_over: set[str] = set()   # These names count towards a page of a listing, and are not shown.
+        self.hides = False  # It has versions, and does not list them.
         threading.Thread(target=self.serve_forever, args=(0.05,), daemon=True).start()
 
 
@@ -42,14 +44,22 @@ class BucketRequest(http.server.BaseHTTPRequestHandler):
         elif self.command == "DELETE":
             objects.pop(name, None)
         elif name:
-            status, body = (200, objects[name]) if name in objects else (404, b"")
+            status, body = (200, objects[name]) if name in objects else (404, b"<Error><Code>NoSuchKey</Code></Error>")
         else:
-            keys = [key for key in sorted(objects) if key.startswith(parse_qs(url.query)["prefix"][0])][:2]
-            body = f"<ListBucketResult>{''.join(f'<Key>{key}</Key>' for key in keys)}</ListBucketResult>".encode()
+            body = self.listing(dict(parse_qsl(url.query)))
         self.send_response(status)
+        if self.server.hides and name and status == 200:
+            self.send_header("x-amz-version-id", "v1")
         self.send_header("Content-Length", str(len(body)))
         self.end_headers()
         self.wfile.write(body)
+
+    def listing(self, query: dict[str, str]) -> bytes:
+        names = sorted({*self.server.objects, *self.server.passed_over})
+        rest = [name for name in names if name.startswith(query.get("prefix", "")) and name > query.get("continuation-token", "&")[:-1]]
+        shown = "".join(f"<Contents><Key>{name}</Key></Contents>" for name in rest[:2] if name in self.server.objects)
+        more = f"<IsTruncated>true</IsTruncated><NextContinuationToken>{rest[1]}&amp;</NextContinuationToken>" if rest[2:] else ""
+        return f"<ListBucketResult>{more}{shown}</ListBucketResult>".encode()
 
     do_GET = do_PUT = do_DELETE = serve  # noqa: N815
 
@@ -262,6 +272,7 @@ class InFolder(Life):
             done = subprocess.run([srv.PROGRAM, *words, self.dir / "bundle", "--config", node.config], capture_output=True, text=True, check=False)
             self.assertEqual(done.returncode, 0, done)
         self.server.start()
+        self.assertEqual(self.server.post("/cluster/proceed", {"confirm": "take_attachments"})[0], 200)   # The folder has the old mark.
         self.backend = User(self.server, "ann")
         self.await_kept({shared, declared, loose})
         self.assertEqual([self.get(file)["state"] for file in (shared, declared, loose)], ["carried", "declared", "uploaded"])
@@ -293,7 +304,7 @@ class InFolder(Life):
         self.assertEqual((self.get(file)["state"], self.link(file), self.kept()), ("unrecorded", LINKED, {file}))
 
 
-class InBucket(Life):
+class WithBucket(Life):
     def setUp(self) -> None:
         self.bucket = self.enterContext(Bucket())
         self.addCleanup(self.bucket.shutdown)
@@ -302,8 +313,10 @@ class InBucket(Life):
         return {"s3": {"publicUrl": f"http://127.0.0.1:{self.bucket.server_port}"}}
 
     def kept(self) -> set[str]:
-        return set(self.bucket.objects)
+        return set(self.bucket.objects) - {"meta/owner"}
 
+
+class InBucket(WithBucket):
     def test_every_end_of_a_message_ends_its_file(self) -> None:
         self.check_every_end()
 

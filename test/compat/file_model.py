@@ -26,7 +26,7 @@ from releases import NEW, ROOT, V0_8, Case, command, run, srv, start, three
 
 # isort: split
 import client_api
-from file_store import fetch, put, stored
+from file_store import fetch, put, stored, troubles
 
 sys.path.append(str(ROOT / "test/deploy"))
 from test_backup_s3 import Seaweed
@@ -350,6 +350,8 @@ class Model(Changes):
         self.revive()
         command(NEW, self.nodes[1], "restore", backup, "--online", "--skip-seq", "1000")
         self.servers.wait(WAIT_S)
+        srv.wait_for(lambda: "attachments_waiting" in troubles(self.nodes[1]), WAIT_S)
+        command(NEW, self.nodes[1], "proceed", "--yes")   # The former cluster is gone, so this one need not watch for an hour.
         rules, self.groups = self.saved
         self.rules.restore(rules, self.has_bytes_in_backup)
         response = fetch(self.nodes[0].base + "/conversation/sync", "POST", json.dumps({"uid": READER}), self.nodes[0].headers)
@@ -426,7 +428,7 @@ class InSeaweed(Model):
         return {"s3": {"publicUrl": "http://127.0.0.1:8333", "bucket": "chat", "accessKey": "test", "secretKey": secret}}
 
     def kept(self) -> set[str]:
-        return set(self.rclone("lsf -q -R --fast-list --files-only s3:chat").split())
+        return set(self.rclone("lsf -q -R --fast-list --files-only s3:chat").split()) - {"meta/owner"}
 
     def test_the_files_are_those_of_the_rules(self) -> None:
         self.check_model(srv.SEED)

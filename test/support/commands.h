@@ -55,6 +55,7 @@ void commands_reports_drop(struct commands *c, struct wk_buf *out);
 /* One after the other: every operation with ids of every length around the limits, with every end
  * an id can have, in every type of channel.  0: those were all. */
 uint16_t commands_next_edge(struct commands *c, uint64_t *at, struct wk_buf *body);
+void commands_owner_swap(struct commands *c, struct wk_buf *out);
 void commands_write_restore(struct commands *c, struct wk_buf *out); /* of IM_RESTORE_SET */
 /* Ends the IM_CHANNEL_SET whose key begins at `start`, or makes it one for a live channel. */
 void commands_flags(struct commands *c, struct wk_buf *out, size_t start);

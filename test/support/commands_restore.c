@@ -1,4 +1,5 @@
 #include "commands.h"
+#include "im/owner.h"
 #include "im/restored.h"
 
 /* The slot stays open.  Its channels skip a few numbers, or more than the window of repeats. */
@@ -8,4 +9,21 @@ void commands_write_restore(struct commands *c, struct wk_buf *out)
                                         .skip = c->drawn / 1500 * 20000 + c->drawn / 600 * 70 };
 
     im_restore_state_encode(out, &s);
+}
+
+/* It expects no row, or one of the few that it writes. */
+void commands_owner_swap(struct commands *c, struct wk_buf *out)
+{
+    struct wk_buf expected = WK_BUF_INIT, row = WK_BUF_INIT;
+    struct im_owner o = { .format = IM_OWNER_FORMAT, .id = c->drawn % 3 };
+
+    if (o.id)
+        im_owner_encode(&expected, &o);
+    o.id = 1 + c->drawn / 3 % 2;
+    im_owner_encode(&row, &o);
+    im_owner_swap_encode(out, &(struct im_owner_swap){ .place = IM_OWNER_OF_FOLDER,
+                                                       .expected = wk_buf_slice(&expected),
+                                                       .row = wk_buf_slice(&row) });
+    wk_buf_fini(&expected);
+    wk_buf_fini(&row);
 }

@@ -63,21 +63,21 @@ def _restore(folder: Path, files_dir: Optional[Path], on_missing: Optional[OnMis
 
 
 def restore(folder: Path, data_dir: Path, *, skip_seq: Optional[int] = None, files_dir: Optional[Path] = None,
-            on_missing: Optional[OnMissingFile] = None) -> Backup:
+            on_missing: Optional[OnMissingFile] = None, rehearsal: bool = False) -> Backup:
     """Makes a new data directory from a backup.  Data that are there are never overwritten (EEXIST).
     Every channel continues skip_seq sequence numbers later.  The default is a million or more, and 0 uses the lost numbers again.
 
     The backup's attachments go into files_dir, the folder that files.dir will name.  Without it, they are left out.
-    on_missing is as for check_backup."""
-    return _restore(folder, files_dir, on_missing, skip_seq=skip_seq, data_dir=terminated(data_dir))
+    on_missing is as for check_backup.  A rehearsal never deletes attachments, and sends no webhooks or notifications."""
+    return _restore(folder, files_dir, on_missing, skip_seq=skip_seq, data_dir=terminated(data_dir), rehearsal=int(rehearsal))
 
 
 def restore_online(folder: Path, url: str, *, token: str = "", skip_seq: Optional[int] = None, files_dir: Optional[Path] = None,
-                   on_missing: Optional[OnMissingFile] = None) -> Backup:
+                   on_missing: Optional[OnMissingFile] = None, rehearsal: bool = False) -> Backup:
     """Restores into the running, empty cluster with this HTTP API and managerToken.  files_dir is its files.dir, as mounted here."""
     node, options = ctypes.c_void_p(), struct(RemoteOptionsC, urls=terminated(url), token=terminated(token))
     call(LIB.wkim_remote_new, ctypes.byref(node), ctypes.byref(options))
     try:
-        return _restore(folder, files_dir, on_missing, skip_seq=skip_seq, node=node.value)
+        return _restore(folder, files_dir, on_missing, skip_seq=skip_seq, node=node.value, rehearsal=int(rehearsal))
     finally:
         LIB.wkim_node_free(node)

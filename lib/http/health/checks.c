@@ -551,6 +551,7 @@ void wk_check_node(struct wk_monitor *m, const struct wk_status *s, const json_t
     checks_settings(m->http->node, s, list);
     checks_secrets(m->http->node, s->node, list);
     checks_file_deletion(m->http->node, s->node, list);
+    wk_check_file_owner(m->http->node, s->node, list);
     checks_sleeping_limits(m->http->node, s->node, list);
     wk_check_sign_in(m->http->node, s->node, list);
     wk_check_twins(m->http->node, s, list);

@@ -35,6 +35,7 @@
 #include "im/holder/holder.h"
 #include "im/import/import.h"
 #include "im/import/restore.h"
+#include "im/owner.h"
 #include "im/line.h"
 #include "im/log_time.h"
 #include "im/deliver/deliver.h"
@@ -455,6 +456,8 @@ static void machine_prefetch(void *user, struct wk_slot *slot, enum wk_prefetch_
     if (!is->restored.loaded)
         (void)im_restored_get(wk_slot_store(slot), wk_slot_id(slot),
                               &(struct im_restore_state){ .serial = 0 });
+    if (!is->restored.loaded)
+        (void)im_rehearsal_note(is->im, wk_slot_store(slot), wk_slot_id(slot));
     if (!is->due.loaded)
         (void)im_due_state_get(wk_slot_store(slot), wk_slot_id(slot), &(struct im_due_state){ 0 });
     if (what == WK_PREFETCH_CALL)

@@ -18,6 +18,7 @@
 #include "im/group_requests.h"
 #include "im/history/sweep.h"
 #include "im/history_requests.h"
+#include "im/owner.h"
 #include "im/profile.h"
 #include "im/push_requests.h"
 #include "im/records/records.h"
@@ -382,6 +383,8 @@ static void form_read(enum im_table table, wkim_slice key, struct wk_cursor *c)
     case IM_TABLE_GROUP_REQUEST:
     case IM_TABLE_REVISION_INDEX: form_number_and_id(c); break;
     case IM_TABLE_GROUP: form_roles(c); break;
+    case IM_TABLE_OWNER: (void)im_owner_take(&(struct im_owner){ 0 }, c); break;
+    case IM_TABLE_REHEARSAL: form_skip(c, 1); break;
     case IM_TABLE_RESTORE: (void)im_restore_state_take(&(struct im_restore_state){ 0 }, c); break;
     case IM_TABLE_SKIPPED: form_skipped(c); break;
     case IM_TABLE_LANE: c->bad = !im_lane_row_is_valid(wk_cursor_rest(c)); break;

@@ -16,6 +16,7 @@
 #include "im/profile.h"
 #include "node/charged.h"
 #include "node/file_links.h"
+#include "node/files/owner.h"
 #include "node/files/check.h"
 #include "node/files/url.h"
 #include "node/people.h"
@@ -278,7 +279,8 @@ static int file_check_upload(wkim_node *n, const struct uploading *how)
         return wk_refuse(WKIM_EINVAL, "content_type of an avatar must be an image type, not SVG");
     if (how->is_avatar && u->bytes > WKIM_AVATAR_BYTES_MAX)
         return wk_refuse(WKIM_ETOOBIG, "size of an avatar must be at most 10 MiB");
-    return n->file_dir ? wk_file_dir_admit_upload(n->file_dir, u->bytes) : WKIM_OK;
+    return n->file_dir ? wk_file_dir_admit_upload(n->file_dir, u->bytes)
+                       : wk_file_owner_admit_upload(n);
 }
 
 static int file_upload(wkim_node *n, const struct uploading *how, wkim_queue *q, uint64_t tag)

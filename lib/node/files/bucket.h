@@ -1,12 +1,13 @@
-/* The node's own requests to the bucket, for imports and deletions.  They are defined in
- * outbound/bucket.c, which libwkim-node lacks.  One thread at a time may use a client.  The calls
- * block, and repeat what may succeed later. */
+/* The node's own requests to the bucket.  They are defined in outbound/bucket.c, which libwkim-node
+ * lacks.  One thread at a time may use a client.  The calls block, and repeat what may succeed
+ * later. */
 #ifndef WK_NODE_FILES_BUCKET_H
 #define WK_NODE_FILES_BUCKET_H
 #include <stdbool.h>
 #include <wkim/node.h>
 
-struct wk_buf;
+#include "base/buf.h"
+
 struct wk_s3_client;
 /* Free a client that this has set, even after a failure. */
 int wk_s3_client_new(struct wk_s3_client **out, wkim_node *n, wkim_error *err);
@@ -15,12 +16,27 @@ void wk_s3_client_stop_with(struct wk_s3_client *b, const _Atomic bool *stop);
 void wk_s3_client_free(struct wk_s3_client *b);
 /* For the signed URL of a download: 1 if the object is there, 0, or an error. */
 int wk_s3_client_has(struct wk_s3_client *b, const char *url, wkim_error *err);
+/* Appends a small object.  WKIM_ENOTFOUND only if the bucket itself says that it has none. */
+int wk_s3_client_get(struct wk_s3_client *b, const char *url, struct wk_buf *out, wkim_error *err);
 /* Sends the file to the signed URL of an upload.  WKIM_OK also if the object is there already. */
 int wk_s3_client_put(struct wk_s3_client *b, const char *url, wkim_slice content_type, int fd,
                      uint64_t bytes, wkim_error *err);
+/* Replaces an object with plain text, through a URL that was signed without a condition. */
+int wk_s3_client_put_text(struct wk_s3_client *b, const char *url, wkim_slice text,
+                          wkim_error *err);
 /* For the signed URL of a deletion.  WKIM_OK also if the object is not there. */
 int wk_s3_client_delete(struct wk_s3_client *b, const char *url, wkim_error *err);
-/* For the signed URL of a listing.  Appends the name of each object as a str. */
-int wk_s3_client_list(struct wk_s3_client *b, const char *url, struct wk_buf *keys,
-                      wkim_error *err);
+/* Whether any answer so far has shown that the bucket keeps versions. */
+bool wk_s3_client_has_met_versions(const struct wk_s3_client *b);
+
+/* One page of a listing. */
+struct wk_s3_page {
+    struct wk_buf entries; /* (str key, str version, u8 is_latest)*; delete markers are versions */
+    bool is_truncated;
+    struct wk_buf next_key, next_version; /* For objects, next_key is the continuation token. */
+};
+/* For the signed URL of a listing of objects or of versions.  It replaces what the page holds.
+ * WKIM_EUNSUPPORTED: the bucket refuses this listing, and a repetition would not help. */
+int wk_s3_client_list(struct wk_s3_client *b, const char *url, bool of_versions,
+                      struct wk_s3_page *page, wkim_error *err);
 #endif

@@ -8,6 +8,7 @@
  *   - An entry leaves the list only when the file is intact again, or is no longer wanted.  Only a
  *     slot's leader decides the latter, because another replica may lag.
  *   - Nothing is listed while the folder as a whole is in trouble, which the verdict says anyway.
+ *   - A copy of the cluster has other records, so it leaves the original's lists as they are.
  *   - The thread changes no attachment, and deletes none. */
 #include "node/files/check.h"
 
@@ -23,6 +24,7 @@
 #include "im/restored.h"
 #include "node/data.h"
 #include "node/files/dir.h"
+#include "node/files/owner.h"
 #include "node/level.h"
 #include "node/restore.h"
 #include "node/task.h"
@@ -64,7 +66,7 @@ static bool check_may_judge(struct wk_file_check *c)
 {
     const enum wk_file_trouble trouble = wk_file_dir_state(c->node->file_dir).trouble;
 
-    return !c->task.stop &&
+    return !c->task.stop && wk_file_ownership(c->node).state != WK_CLAIM_ELSEWHERE &&
            (trouble == WK_FILES_WELL || trouble == WK_FILES_FULL || trouble == WK_FILES_FAILING);
 }
 
@@ -87,6 +89,21 @@ static int check_size(const struct wk_file_check *c, const char *id, uint64_t *b
         close(file.fd);
     *bytes = file.bytes;
     return error;
+}
+
+/* After a failure, a loss is kept in memory. */
+static int check_put_lost(const struct wk_file_check *c, const struct wk_listed_file *f)
+{
+    const enum wk_claim_state state = wk_file_ownership(c->node).state;
+
+    return state == WK_CLAIM_COPY || state == WK_CLAIM_REHEARSAL ? EROFS
+                                                                 : wk_listed_put(c->root, f);
+}
+
+static void check_drop(const struct wk_file_check *c, const struct wk_listed_file *f)
+{
+    if (wk_file_ownership(c->node).state == WK_CLAIM_OWNER)
+        wk_listed_drop(c->root, f->list, f->id);
 }
 
 /* ---- entries that are not in the folder ------------------------------------------------------ */
@@ -146,7 +163,7 @@ static void check_note_lost(struct wk_file_check *c, const struct wk_listed_file
         return;
     if (!wk_listed_has(c->root, WK_FILES_LOST, f->id))
         wk_log(&c->node->log, WK_LOG_ERROR, "node", "attachment_lost", "file_id=%s", f->id);
-    if (wk_listed_put(c->root, f) != 0)
+    if (check_put_lost(c, f) != 0)
         check_remember(c, f);
 }
 
@@ -197,7 +214,7 @@ static bool check_is_still_lost(struct wk_file_check *c, const struct wk_listed_
     if (wk_listed_is_intact(c->root, f))
         return false;
     if (f->noted_s)
-        (void)wk_listed_put(c->root, f);
+        (void)check_put_lost(c, f);
     return true;
 }
 
@@ -214,7 +231,7 @@ static bool check_review_lost(void *user, const struct wk_listed_file *f)
     if (check_is_still_lost(c, f))
         check_count(c, f);
     else
-        wk_listed_drop(c->root, WK_FILES_LOST, f->id);
+        check_drop(c, f);
     return !c->task.stop;
 }
 
@@ -224,7 +241,7 @@ static bool check_review_awaited(void *user, const struct wk_listed_file *f)
     uint64_t bytes;
 
     if (check_size(c, f->id, &bytes) == 0 || check_has_left(c, f, IM_FILE_UPLOADED, IM_FILE_ENDED))
-        wk_listed_drop(c->root, WK_FILES_AWAITED, f->id);
+        check_drop(c, f);
     return !c->task.stop;
 }
 
@@ -244,7 +261,7 @@ static void check_store_pending(struct wk_file_check *c)
         if (f->list == WK_FILES_AWAITED) {
             if (wk_listed_put(c->root, f) == 0 && check_size(c, f->id, &bytes) == 0)
                 wk_listed_drop(c->root, f->list, f->id);
-        } else if (check_is_still_lost(c, f) && wk_listed_put(c->root, f) != 0) {
+        } else if (check_is_still_lost(c, f) && check_put_lost(c, f) != 0) {
             check_count(c, f);
             check_remember(c, f);
         }

@@ -12,16 +12,11 @@
 #include <stdio.h>
 
 #include "im/channel/file_records.h"
-#include "node/files/bucket.h"
-#include "node/files/signing.h"
+#include "node/files/dir.h"
+#include "node/files/objects.h"
+#include "node/files/owner.h"
+#include "node/files/peers.h"
 #include "node/retention.h"
-
-/* These references must not pull libcurl into a program that has no service. */
-#pragma weak wk_s3_client_new
-#pragma weak wk_s3_client_delete
-#pragma weak wk_s3_client_list
-#pragma weak wk_s3_client_stop_with
-#pragma weak wk_s3_client_free
 
 #define RETRY_MS 3000
 #define RESCAN_MS 60000 /* A restore can replace the queues without a change of their count. */
@@ -47,7 +42,8 @@ struct wk_file_deleter {
     bool due[WK_SLOT_COUNT_MAX];
     struct queues *queues;
     /* These belong to the thread. */
-    struct wk_s3_client *bucket;
+    struct wk_objects bucket;
+    bool is_confirmed; /* The mark has been read in this run, and names this cluster. */
     uint32_t first_slot;
     unsigned failures; /* in a row */
     bool has_failed;   /* in this run */
@@ -77,46 +73,6 @@ static struct im_files_due deleter_settings(const wkim_node *n)
 
 /* ---- bytes ----------------------------------------------------------------------------------- */
 
-static int deleter_open_bucket(struct wk_s3_client **client, struct wk_task *t, wkim_error *err)
-{
-    if (*client)
-        return WKIM_OK;
-    if (!wk_s3_client_new)
-        return wk_fail(err, WKIM_ECONFIG,
-                       "a bucket needs the HTTP client, which this program lacks: link wkim "
-                       "instead of wkim-node");
-    const int rc = wk_s3_client_new(client, t->node, err);
-
-    if (rc == WKIM_OK) {
-        wk_s3_client_stop_with(*client, &t->stop);
-    } else if (*client) {
-        wk_s3_client_free(*client);
-        *client = NULL;
-    }
-    return rc;
-}
-
-/* With `keys`, this lists the objects that begin with `name`.  Otherwise it deletes that object. */
-static int deleter_ask_bucket(struct wk_s3_client *client, wkim_node *n, wkim_slice name,
-                              struct wk_buf *keys, wkim_error *err)
-{
-    struct wk_file_signing s;
-    const bool has_keys = wk_file_signing_init(&s, n);
-    int rc = WKIM_ENOMEM;
-
-    if (has_keys && keys)
-        wk_sigv4_list(&s.url, &s.s3, name);
-    else if (has_keys)
-        wk_sigv4_delete(&s.url, &s.s3, name);
-    wk_buf_u8(&s.url, 0);
-    if (has_keys && !s.url.oom && keys)
-        rc = wk_s3_client_list(client, (const char *)s.url.p, keys, err);
-    else if (has_keys && !s.url.oom)
-        rc = wk_s3_client_delete(client, (const char *)s.url.p, err);
-    wk_file_signing_fini(&s);
-    return rc;
-}
-
 /* In a folder that is not the cluster's, a missing file would look like a deleted one.
  * WKIM_EAGAIN: the node has just started, and does not know that yet. */
 static int deleter_delete_in_folder(wkim_node *n, wkim_slice id, wkim_error *err)
@@ -137,13 +93,16 @@ static int deleter_delete_in_folder(wkim_node *n, wkim_slice id, wkim_error *err
 
 static int deleter_delete(struct wk_file_deleter *d, wkim_slice id, wkim_error *err)
 {
+    const int rc = d->is_confirmed ? WKIM_OK : wk_file_owner_confirm(&d->task, err);
+
+    if (rc != WKIM_OK)
+        return rc == WKIM_EDENIED ? WKIM_EAGAIN : rc;
+    d->is_confirmed = true;
     if (d->node->file_dir)
         return deleter_delete_in_folder(d->node, id, err);
     if (!deleter_has_bucket(d->node))
         return wk_fail(err, WKIM_ECONFIG, "this node has neither files.dir nor a bucket");
-    const int rc = deleter_open_bucket(&d->bucket, &d->task, err);
-
-    return rc == WKIM_OK ? deleter_ask_bucket(d->bucket, d->node, id, NULL, err) : rc;
+    return wk_objects_delete(&d->bucket, id, err);
 }
 
 static void deleter_note_failure(struct wk_file_deleter *d, const char *cause)
@@ -178,8 +137,10 @@ static bool deleter_fulfil(struct wk_file_deleter *d, struct im_file_step *step)
         return false;
     const int rc = deleter_delete(d, entry.id, &err);
 
-    if (rc == WKIM_EAGAIN)
+    if (rc == WKIM_EAGAIN) {
+        d->failures = FAILURES_MAX; /* The other deletions of this run would only ask again. */
         return false;
+    }
     d->failures = rc == WKIM_OK ? 0 : d->failures + 1;
     if (rc != WKIM_OK) {
         step->action = IM_FILE_STEP_FAILED;
@@ -258,7 +219,8 @@ static void *deleter_run(void *arg)
     bool goes_on = true;
 
     (void)pthread_setname_np(pthread_self(), "wk-delete");
-    d->failures = d->has_failed = 0;
+    d->failures = d->has_failed = d->is_confirmed = 0;
+    d->bucket.task = &d->task;
     d->first_slot++;
     while (goes_on && wk_now_ms() < until_ms) {
         goes_on = false;
@@ -271,9 +233,7 @@ static void *deleter_run(void *arg)
     }
     for (uint32_t slot = 0; slot < d->slots; slot++)
         wk_buf_fini(&d->queues[slot].resume);
-    if (d->bucket)
-        wk_s3_client_free(d->bucket);
-    d->bucket = NULL;
+    wk_objects_close(&d->bucket);
     pthread_mutex_lock(&d->lock);
     d->retry_at_ms = d->has_failed ? wk_now_ms() + RETRY_MS : 0;
     if (!d->has_failed)
@@ -306,7 +266,8 @@ static bool deleter_is_due(struct wk_file_deleter *d, uint32_t slot, uint64_t ch
         q->head_ms[IM_FILE_QUEUE_TIMERS] <= age_ms ||
         (settings->after_ms && ended_ms <= age_ms && age_ms - ended_ms >= settings->after_ms) ||
         (settings->deletes_erased && q->head_ms[IM_FILE_QUEUE_ERASED] != UINT64_MAX) ||
-        q->head_ms[IM_FILE_QUEUE_DELETIONS] <= wk_clock_wall_ms(n->clock);
+        (q->head_ms[IM_FILE_QUEUE_DELETIONS] <= wk_clock_wall_ms(n->clock) &&
+         !wk_file_owner_holds_back(n));
 
     if (is_due) /* A step may remove a queue row and leave all records as they are. */
         q->changes = 0;
@@ -391,30 +352,12 @@ struct wk_file_figures wk_file_deleter_figures(const wkim_node *n)
 
 /* ---- erasure --------------------------------------------------------------------------------- */
 
-/* Avatars and older files have no record, so only a listing finds them.  It goes on until a page
- * has no file of this user, and leaves other objects alone. */
-static int deleter_empty_prefix(struct wk_task *t, wkim_slice prefix, wkim_error *err)
+static int deleter_erase_in_bucket(struct wk_task *t, const char *prefix, wkim_error *err)
 {
-    struct wk_s3_client *client = NULL;
-    struct wk_buf keys = WK_BUF_INIT;
-    int rc = deleter_open_bucket(&client, t, err);
+    struct wk_objects bucket = { .task = t };
+    const int rc = wk_objects_erase(&bucket, wk_str(prefix), err);
 
-    for (bool found = true; rc == WKIM_OK && found;) {
-        wk_buf_clear(&keys);
-        found = false;
-        rc = deleter_ask_bucket(client, t->node, prefix, &keys, err);
-        for (struct wk_cursor c = wk_cursor(wk_buf_slice(&keys)); !rc && wk_cursor_left(&c);) {
-            const wkim_slice id = wk_cursor_str(&c);
-
-            if (!im_is_file_id(id) || memcmp(id.p, prefix.p, prefix.n) != 0)
-                continue;
-            found = true;
-            rc = t->stop ? WKIM_ESTOPPED : deleter_ask_bucket(client, t->node, id, NULL, err);
-        }
-    }
-    if (client)
-        wk_s3_client_free(client);
-    wk_buf_fini(&keys);
+    wk_objects_close(&bucket);
     return rc;
 }
 
@@ -422,15 +365,19 @@ int wk_file_deleter_erase(struct wk_task *t, const char *prefix)
 {
     struct wk_file_deleter *d = t->node->file_deleter;
     wkim_error err = { 0 };
-    uint64_t after_ms;
+    uint64_t after_ms = 0;
+    int rc = deleter_has_bucket(t->node) ? wk_retention_file_ms(t->node, &after_ms) : WKIM_OK;
 
-    if (!deleter_has_bucket(t->node))
+    if (rc == WKIM_OK && (after_ms || t->node->file_dir))
+        rc = wk_file_owner_confirm(t, &err);
+    if (rc == WKIM_EDENIED)
         return WKIM_OK;
-    int rc = wk_retention_file_ms(t->node, &after_ms);
-
-    if (rc != WKIM_OK || !after_ms)
+    if (rc == WKIM_OK)
+        rc = wk_file_peers_erase(t, prefix);
+    if (!after_ms || rc == WKIM_EAGAIN)
         return rc;
-    rc = deleter_empty_prefix(t, wk_str(prefix), &err);
+    if (rc == WKIM_OK)
+        rc = deleter_erase_in_bucket(t, prefix, &err);
     pthread_mutex_lock(&d->lock);
     d->erasure_failed_ms = wk_now_ms();
     d->erasure_failure[0] = '\0';

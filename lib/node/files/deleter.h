@@ -21,7 +21,8 @@ struct wk_file_figures {
 };
 struct wk_file_figures wk_file_deleter_figures(const wkim_node *n);
 
-/* For the thread of an erasure: with files.deleteAfter, deletes all objects of a wkim_file_prefix
- * in the bucket.  The verdict reports a failure until an attempt has succeeded. */
+/* For the thread of an erasure: deletes all files of a wkim_file_prefix in the folder, or with
+ * files.deleteAfter in the bucket.  A copy succeeds without that, and WKIM_EAGAIN says that the
+ * cluster may not delete yet.  The verdict reports a failure until an attempt has succeeded. */
 int wk_file_deleter_erase(struct wk_task *t, const char *prefix);
 #endif

@@ -13,6 +13,8 @@
 #include "backup/files.h"
 #include "base/disk.h"
 #include "base/folder.h"
+#include "base/level.h"
+#include "node/files/owner.h"
 #include "node/files/peers.h"
 #include "node/files/url.h"
 #include "node/task.h"
@@ -27,6 +29,8 @@
 #define HEADROOM_BYTES (UINT64_C(1) << 30)
 #define INODES_KEPT 10000
 #define PHOTO_BYTES (UINT64_C(8) << 20)
+#define UNDECIDED                                                                                  \
+    EINPROGRESS /* There is no folder, and the cluster has yet to say whether it had one. */
 
 struct wk_file_dir {
     wkim_node *node;
@@ -44,6 +48,8 @@ struct wk_file_dir {
     pthread_mutex_t lock; /* It guards what follows. */
     pthread_cond_t checked;
     bool has_checked, is_compared, running;
+    bool is_asked;                   /* A check is wanted at once. */
+    bool shows_beacon;               /* All peers can find the latest one. */
     char key[WK_FILE_KEY_CHARS + 1]; /* This is empty until a key has been read. */
     int error;                       /* The last check has ended with this errno. */
     uint64_t beacons;
@@ -141,6 +147,8 @@ static struct wk_file_state dir_state_of_error(int error)
 
     if (dir_is_no_space(error))
         return (struct wk_file_state){ WK_FILES_FULL, "files.dir has too little free space", 0 };
+    if (error == UNDECIDED)
+        return (struct wk_file_state){ WK_FILES_MISSING, "the cluster does not answer yet", 0 };
     if (error == WK_FILE_NOT_MOUNTED)
         return (struct wk_file_state){ WK_FILES_MISSING,
                                        "files.dir lacks its folder meta, and may not be mounted",
@@ -179,7 +187,9 @@ struct wk_file_state wk_file_dir_state(struct wk_file_dir *d)
         d->failure.error && wk_now_ms() < d->failure.at_ms + FAILURE_SHOWN_MS;
     const bool is_mounted_now = d->failure.error == WK_FILE_NOT_MOUNTED;
 
-    if (!s.trouble && (d->refused_bytes || d->room < dir_photo_bytes(d)))
+    if (d->error == UNDECIDED && s.trouble == WK_FILES_MISSING)
+        s = (struct wk_file_state){ .trouble = WK_FILES_WELL };
+    else if (!s.trouble && (d->refused_bytes || d->room < dir_photo_bytes(d)))
         s = dir_state_of_error(ENOSPC);
     else if (!s.trouble && failed_lately && !is_mounted_now)
         s = dir_state_of_error(d->failure.error);
@@ -218,6 +228,8 @@ int wk_file_dir_admit_upload(struct wk_file_dir *d, uint64_t bytes)
     pthread_mutex_unlock(&d->lock);
     if (s.trouble)
         return dir_refuse(&s, "the upload is refused");
+    if (wk_file_owner_admit_upload(d->node) != WKIM_OK)
+        return WKIM_EBUSY;
     return fits ? WKIM_OK : wk_file_dir_failed(d, ENOSPC, bytes);
 }
 
@@ -308,7 +320,7 @@ static int dir_answer(void *node, wkim_slice request, struct wk_relayed *handle)
     if (d) {
         pthread_mutex_lock(&d->lock);
         a.run = d->writer.run;
-        a.count = d->error ? 0 : d->beacons;
+        a.count = d->error || !d->shows_beacon ? 0 : d->beacons;
         if (*uploader)
             a.erasing = (uint8_t)dir_erase(d, uploader, q.until_ms);
         pthread_mutex_unlock(&d->lock);
@@ -337,8 +349,11 @@ static void dir_erase_if_asked(struct wk_file_dir *d)
     if (!asked)
         return;
     d->waiting_ms = wk_now_ms();
-    const int error = wk_layout_erase(&d->writer, d->erasure.uploader, d->erasure.until_ms / 1000,
-                                      dir_goes_on, d);
+    /* The node that asks has read its own mark, but it may have another folder, or none. */
+    const int error = wk_file_ownership(d->node).state != WK_CLAIM_OWNER
+                          ? ECANCELED
+                          : wk_layout_erase(&d->writer, d->erasure.uploader,
+                                            d->erasure.until_ms / 1000, dir_goes_on, d);
 
     d->waiting_ms = 0;
     if (error && error != ECANCELED && error != ENOTEMPTY)
@@ -350,6 +365,18 @@ static void dir_erase_if_asked(struct wk_file_dir *d)
 
 /* ---- the thread ------------------------------------------------------------------------------ */
 
+/* A new node of a cluster that has a folder must not make another on an empty mount point. */
+static int dir_create(const struct wk_file_dir *d)
+{
+    const struct wk_file_ownership owner = wk_file_ownership(d->node);
+
+    if (owner.may_create)
+        return wk_layout_create(d->root);
+    if (wk_files_are_in(d->root, &(wkim_error){ 0 }))
+        return 0;
+    return owner.is_decided ? WK_FILE_NOT_MOUNTED : UNDECIDED;
+}
+
 /* Creates the folder if this node has never used its path. */
 static int dir_begin_use(struct wk_file_dir *d)
 {
@@ -360,7 +387,7 @@ static int dir_begin_use(struct wk_file_dir *d)
 
     wk_buf_fini(&before);
     if (is_new)
-        error = wk_layout_create(d->root);
+        error = dir_create(d);
     if (is_new && !error && !wk_folder_put(d->node->data_dir, WK_FILE_DIR_USED, path))
         error = errno;
     d->used = !error;
@@ -368,16 +395,18 @@ static int dir_begin_use(struct wk_file_dir *d)
 }
 
 /* A node that is alone writes only to find out that it can. */
-static void dir_check(struct wk_file_dir *d, bool has_peers)
+static void dir_check(struct wk_file_dir *d, bool has_peers, bool was_asked)
 {
     const bool writes = has_peers || d->error || !d->beacons;
+    const bool owns = wk_file_ownership(d->node).state == WK_CLAIM_OWNER;
+    const bool may_have_old_peers = atomic_load(&d->node->level) < WK_LEVEL_9;
     char key[WK_FILE_KEY_CHARS + 1];
     uint64_t room = 0;
 
     d->waiting_ms = wk_now_ms();
     int error = d->used ? 0 : dir_begin_use(d);
 
-    if (!error && (d->error || !d->swept_ms || wk_now_ms() > d->swept_ms + SWEEP_MS) &&
+    if (!error && owns && (d->error || !d->swept_ms || wk_now_ms() > d->swept_ms + SWEEP_MS) &&
         wk_layout_sweep(&d->writer) == 0)
         d->swept_ms = wk_now_ms();
     if (!error)
@@ -385,7 +414,7 @@ static void dir_check(struct wk_file_dir *d, bool has_peers)
     const bool has_key = !error;
 
     if (!error && writes)
-        error = wk_layout_put_beacon(&d->writer, d->beacons + 1);
+        error = wk_layout_put_beacon(&d->writer, d->beacons + 1, may_have_old_peers && owns);
     if (!error)
         error = dir_measure(d, &room);
     d->waiting_ms = 0;
@@ -394,6 +423,9 @@ static void dir_check(struct wk_file_dir *d, bool has_peers)
         memcpy(d->key, key, sizeof(key));
     d->error = error;
     d->beacons += !error && writes;
+    if (writes)
+        d->shows_beacon = owns || !may_have_old_peers;
+    d->is_asked &= !was_asked;
     d->room = room;
     d->has_checked = true;
     pthread_cond_broadcast(&d->checked);
@@ -472,15 +504,34 @@ static void *dir_run(void *arg)
     (void)pthread_setname_np(pthread_self(), "wk-files");
     do {
         dir_erase_if_asked(d);
-        if (wk_now_ms() < check_ms)
+        pthread_mutex_lock(&d->lock);
+        const bool is_asked = d->is_asked;
+
+        pthread_mutex_unlock(&d->lock);
+        if (wk_now_ms() < check_ms && !is_asked)
             continue;
-        dir_check(d, has_peers);
+        dir_check(d, has_peers, is_asked);
         dir_review_refusal(d);
         has_peers = dir_compare(d, &ready);
         dir_log(d);
         check_ms = wk_now_ms() + (ready ? CHECK_MS : STARTING_CHECK_MS);
-    } while (wk_task_sleep(&d->task, ready ? CHECK_MS : STARTING_CHECK_MS));
+    } while (wk_task_sleep(&d->task, ready && d->used ? CHECK_MS : STARTING_CHECK_MS));
+    if (d->beacons)
+        wk_layout_remove_beacon(&d->writer);
     return NULL;
+}
+
+void wk_file_dir_check_now(struct wk_file_dir *d)
+{
+    const uint64_t until_ms = wk_now_ms() + FIRST_CHECK_MS;
+
+    pthread_mutex_lock(&d->lock);
+    d->is_asked = d->running && !*d->key;
+    if (d->is_asked)
+        wkim_queue_wake(d->task.queue);
+    while (d->is_asked && d->running && wk_cond_wait_until(&d->checked, &d->lock, until_ms))
+        continue;
+    pthread_mutex_unlock(&d->lock);
 }
 
 /* ---- beginning and end ----------------------------------------------------------------------- */
@@ -557,6 +608,7 @@ void wk_file_dir_stop(wkim_node *n)
         wkim_queue_wake(d->task.queue);
     }
     d->running = false;
+    pthread_cond_broadcast(&d->checked);
     pthread_mutex_unlock(&d->lock);
     pthread_mutex_lock(&d->asking);
     pthread_mutex_unlock(&d->asking);

@@ -32,6 +32,8 @@ int wk_file_dir_start(wkim_node *n, wkim_error *err);
 /* After this the thread calls the node no more.  It does not wait for the disk. */
 void wk_file_dir_stop(wkim_node *n);
 void wk_file_dir_free(wkim_node *n);
+/* Unless the folder has been usable, the thread checks it at once.  This waits briefly for that. */
+void wk_file_dir_check_now(struct wk_file_dir *d);
 
 /* Returns the absolute path, or NULL if the node has no folder. */
 const char *wk_file_dir_path(const wkim_node *n);

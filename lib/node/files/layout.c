@@ -261,6 +261,17 @@ int wk_layout_probe(struct wk_file_writer *w, uint64_t bytes)
     return error;
 }
 
+/* No node has ever served a folder that has neither a key nor a mark. */
+static int layout_note_if_new(struct wk_file_writer *w)
+{
+    struct path path;
+    const int has_mark = wk_folder_has(layout_path(&path, "%s/meta/owner", w->root));
+
+    if (has_mark)
+        return layout_errno(has_mark);
+    return layout_put(w, WK_LIT("\n"), layout_replace, layout_path(&path, "%s/meta/new", w->root));
+}
+
 int wk_layout_key(struct wk_file_writer *w, char key[WK_FILE_KEY_CHARS + 1])
 {
     uint8_t random[WK_FILE_KEY_CHARS / 2];
@@ -273,7 +284,9 @@ int wk_layout_key(struct wk_file_writer *w, char key[WK_FILE_KEY_CHARS + 1])
         if (wk_random_bytes(random, sizeof(random)) != WKIM_OK)
             return EIO;
         wk_hex_lower(key, random, sizeof(random));
-        error = layout_put(w, wk_slice(key, WK_FILE_KEY_CHARS), layout_place, path.text);
+        error = layout_note_if_new(w);
+        if (!error)
+            error = layout_put(w, wk_slice(key, WK_FILE_KEY_CHARS), layout_place, path.text);
         if (!error || error == EEXIST) /* Another node may have been first. */
             error = layout_sync_folder(layout_path(&meta, "%s/meta", w->root));
         if (!error)
@@ -515,7 +528,9 @@ static bool layout_has_ended(const struct wk_file_writer *w, int meta, const cha
     (void)snprintf(of_run, sizeof(of_run), "%s%016" PRIx64 "-", of_node, w->run);
     if (layout_begins(name, of_node) && !layout_begins(name, of_run))
         return true;
-    if ((!is_draft && !layout_begins(name, "erased-")) || fstatat(meta, name, &st, 0) != 0)
+    const bool ends = is_draft || layout_begins(name, "erased-") || layout_begins(name, "beacon-");
+
+    if (!ends || fstatat(meta, name, &st, 0) != 0)
         return false;
     return (int64_t)(wk_wall_ms() / 1000) - st.st_mtime > (is_draft ? DRAFT_LIFE_S : ERASED_LIFE_S);
 }
@@ -536,15 +551,66 @@ int wk_layout_sweep(const struct wk_file_writer *w)
     return error;
 }
 
-/* ---- beacons --------------------------------------------------------------------------------- */
+/* ---- the owner's mark ------------------------------------------------------------------------ */
 
-/* It is rewritten in place, because NFS revalidates a file at each open but caches its name. */
-int wk_layout_put_beacon(const struct wk_file_writer *w, uint64_t count)
+/* The note that the folder is new is removed after the mark is written, so it is read first. */
+int wk_layout_get_mark(const char *root, struct wk_buf *out, bool *is_new)
 {
     struct path path;
+    char text[1024];
+    size_t n;
+
+    layout_refresh(layout_path(&path, "%s/meta", root));
+    const int has_note = wk_folder_has(layout_path(&path, "%s/meta/new", root));
+    int error = layout_errno(has_note);
+
+    *is_new = has_note > 0;
+    if (!error)
+        error = layout_read(layout_path(&path, "%s/meta/owner", root), text, sizeof(text), &n);
+    if (!error)
+        wk_buf_bytes(out, text, n);
+    return layout_unless_unmounted(root, error);
+}
+
+int wk_layout_put_mark(struct wk_file_writer *w, wkim_slice text)
+{
+    struct path path;
+    int error = layout_put(w, text, layout_replace, layout_path(&path, "%s/meta/owner", w->root));
+
+    if (!error)
+        error = layout_sync_folder(layout_path(&path, "%s/meta", w->root));
+    if (!error)
+        (void)unlink(layout_path(&path, "%s/meta/new", w->root));
+    return error;
+}
+
+int wk_layout_has_file(const char *root, bool *found)
+{
+    DIR *dir = opendir(root);
+    int error = 0;
+
+    *found = false;
+    if (!dir)
+        return errno;
+    for (const struct dirent *entry; !*found && (entry = wk_folder_next(dir, &error));)
+        *found = strspn(entry->d_name, "0123456789abcdef") == IM_FILE_PART;
+    closedir(dir);
+    return error;
+}
+
+/* ---- beacons --------------------------------------------------------------------------------- */
+
+/* A copy of the cluster has the same node ids, so each process has a beacon of its own. */
+static const char *layout_beacon_path(struct path *p, const char *root, uint64_t run)
+{
+    return layout_path(p, "%s/meta/beacon-%016" PRIx64, root, run);
+}
+
+/* It is rewritten in place, because NFS revalidates a file at each open but caches its name. */
+static int layout_write_beacon(const struct wk_file_writer *w, const char *path, uint64_t count)
+{
     char text[40];
-    const int fd = open(layout_path(&path, "%s/meta/node-%u", w->root, w->node),
-                        O_WRONLY | O_CREAT | O_CLOEXEC, FILE_MODE);
+    const int fd = open(path, O_WRONLY | O_CREAT | O_CLOEXEC, FILE_MODE);
 
     if (fd < 0)
         return layout_unless_unmounted(w->root, errno);
@@ -554,16 +620,35 @@ int wk_layout_put_beacon(const struct wk_file_writer *w, uint64_t count)
     return error ? error : closed;
 }
 
-int wk_layout_get_beacon(const char *root, unsigned node, struct wk_file_beacon *out)
+int wk_layout_put_beacon(const struct wk_file_writer *w, uint64_t count, bool by_node_id)
+{
+    struct path path;
+    const int error = layout_write_beacon(w, layout_beacon_path(&path, w->root, w->run), count);
+
+    if (error || !by_node_id)
+        return error;
+    return layout_write_beacon(w, layout_path(&path, "%s/meta/node-%u", w->root, w->node), count);
+}
+
+void wk_layout_remove_beacon(const struct wk_file_writer *w)
+{
+    struct path path;
+
+    (void)unlink(layout_beacon_path(&path, w->root, w->run));
+}
+
+int wk_layout_get_beacon(const char *root, unsigned node, uint64_t run, struct wk_file_beacon *out)
 {
     struct path path;
     char text[40] = "", *rest;
     size_t n;
 
     layout_refresh(layout_path(&path, "%s/meta", root));
-    const int error =
-        layout_read(layout_path(&path, "%s/meta/node-%u", root, node), text, sizeof(text) - 1, &n);
+    int error = layout_read(layout_beacon_path(&path, root, run), text, sizeof(text) - 1, &n);
 
+    if (error == ENOENT)
+        error = layout_read(layout_path(&path, "%s/meta/node-%u", root, node), text,
+                            sizeof(text) - 1, &n);
     out->run = strtoull(text, &rest, 16);
     out->count = strtoull(rest, NULL, 16);
     return layout_unless_unmounted(root, error);

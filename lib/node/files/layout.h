@@ -67,10 +67,19 @@ int wk_layout_erase(struct wk_file_writer *w, const char *uploader, uint64_t unt
 /* Deletes what has ended in meta/. */
 int wk_layout_sweep(const struct wk_file_writer *w);
 
+/* Appends the text of the owner's mark (claim.h), or returns ENOENT if the folder is there without
+ * one.  *is_new says that a node has begun the folder from nothing, and has not marked it yet. */
+int wk_layout_get_mark(const char *root, struct wk_buf *out, bool *is_new);
+int wk_layout_put_mark(struct wk_file_writer *w, wkim_slice text);
+/* Finds out whether anybody has stored a file in the folder. */
+int wk_layout_has_file(const char *root, bool *found);
+
 /* A node writes a new `count` now and then, so a copy of the folder soon has an old one. */
 struct wk_file_beacon {
     uint64_t run, count;
 };
-int wk_layout_put_beacon(const struct wk_file_writer *w, uint64_t count);
-int wk_layout_get_beacon(const char *root, unsigned node, struct wk_file_beacon *out);
+/* Nodes of 0.9.0 find a beacon only by the node's id, and write theirs there. */
+int wk_layout_put_beacon(const struct wk_file_writer *w, uint64_t count, bool by_node_id);
+int wk_layout_get_beacon(const char *root, unsigned node, uint64_t run, struct wk_file_beacon *out);
+void wk_layout_remove_beacon(const struct wk_file_writer *w);
 #endif

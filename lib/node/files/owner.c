@@ -1,0 +1,742 @@
+/* Each node has a thread that reads the cluster's record and the mark, asks claim.c, and stores
+ * what that decides.  The nodes need no leader: a change of the record succeeds for only one of
+ * them, and the mark is written after it.  Below feature level 9 the record is in memory.
+ *
+ * No permission is kept for later.  Whoever is about to delete waits for a new look at the mark.
+ * The lock is never held during a call to the disk, the bucket or a slot. */
+#include "node/files/owner.h"
+
+#include <errno.h>
+#include <inttypes.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <sys/stat.h>
+
+#include "base/cursor.h"
+#include "base/folder.h"
+#include "base/level.h"
+#include "im/changes.h"
+#include "im/channel/file_records.h"
+#include "im/restored.h"
+#include "node/files/dir.h"
+#include "node/files/objects.h"
+#include "node/reply.h"
+
+#define MARK_OBJECT "meta/owner"
+#define STARTING_MS 50
+#define LOOK_MS 2000
+#define AWAIT_MS 2000
+#define CONFIRM_MS 30000
+#define STOP_CHECK_MS 100
+/* A bucket that has no mark yet is left alone for so long, unless something is to be deleted. */
+#define BUCKET_REST_MS 60000
+#define FAILURE_SHOWN_AFTER_MS 600000
+#define STEPS_IN_A_ROW 4
+
+struct wk_file_owner {
+    wkim_node *node;
+    uint8_t place; /* enum im_owner_place */
+    struct wk_task task;
+    pthread_mutex_t asking; /* The thread holds it while it calls the node. */
+    _Atomic bool has_signed;
+    /* These belong to the thread. */
+    struct wk_objects bucket;
+    struct im_owner unstored; /* the record below level 9 */
+    uint64_t inode, started_ms, held_id;
+    bool is_moved, was_below_level, has_renewed;
+    struct {
+        uint64_t id, beat, since_ms; /* The cluster had this id when the beat was first read. */
+        uint64_t period_ms;
+    } watch;
+
+    pthread_mutex_t lock; /* It guards what follows. */
+    pthread_cond_t stepped;
+    struct wk_file_ownership shown;
+    uint64_t begun, ended; /* These count the looks. */
+    uint64_t await_until_ms, failing_since_ms;
+    bool is_asked, is_chosen, is_stopped;
+    wkim_error result; /* of the last look, apart from a failed write */
+};
+
+/* ---- the data directory ---------------------------------------------------------------------- */
+
+static void owner_note_home(struct wk_file_owner *o)
+{
+    char text[24];
+
+    (void)snprintf(text, sizeof(text), "%" PRIu64 "\n", o->inode);
+    (void)wk_folder_put(o->node->data_dir, IM_OWNER_HOME, wk_str(text));
+    o->is_moved = false;
+}
+
+/* A copy of the directory has another inode.  After a move to another disk, deletions only wait. */
+static void owner_find_home(struct wk_file_owner *o)
+{
+    struct wk_buf text = WK_BUF_INIT;
+    struct stat st;
+
+    o->inode = stat(o->node->data_dir, &st) == 0 ? st.st_ino : 0;
+    const bool is_noted = wk_folder_get(o->node->data_dir, IM_OWNER_HOME, &text);
+
+    if (!is_noted && errno == ENOENT) {
+        owner_note_home(o);
+    } else {
+        wk_buf_u8(&text, 0);
+        o->is_moved = text.oom || strtoull((const char *)text.p, NULL, 10) != o->inode;
+    }
+    wk_buf_fini(&text);
+}
+
+/* ---- the record ------------------------------------------------------------------------------ */
+
+static int owner_call(struct wk_file_owner *o, uint16_t op, struct wk_buf *in_take,
+                      struct wk_buf *answer)
+{
+    pthread_mutex_lock(&o->asking);
+    if (!o->task.stop)
+        wk_task_send(&o->task, op, IM_OWNER_SLOT, in_take);
+    pthread_mutex_unlock(&o->asking);
+    wk_buf_fini(in_take);
+    return wk_task_wait(&o->task, answer);
+}
+
+static int owner_decode(struct im_owner *out, wkim_slice row)
+{
+    *out = (struct im_owner){ .id = 0 };
+    if (row.n && (im_owner_decode(out, row) != WKIM_OK || out->role >= IM_OWNER_ROLES))
+        return WKIM_ECORRUPT;
+    return WKIM_OK;
+}
+
+static void owner_fill_epoch(struct wk_api_call *a, struct wkim_reply *r)
+{
+    wk_buf_clear(&r->bytes);
+    wk_buf_u64(&r->bytes, a->call.number[0]);
+}
+
+/* Below level 9 a slot tells only its content epoch, which an import raises too.  A replica on this
+ * node that has the same one says which part of it came from a restore. */
+static int owner_read_epoch(struct wk_file_owner *o, uint64_t *epoch)
+{
+    wkim_node *n = o->node;
+    struct wk_buf in = WK_BUF_INIT, answer = WK_BUF_INIT;
+
+    pthread_mutex_lock(&o->asking);
+    if (!o->task.stop)
+        wk_task_note(&o->task, wk_api_send(n, IM_EPOCH_GET, IM_OWNER_SLOT, &in, WK_REPLY_JSON,
+                                           owner_fill_epoch, WK_LIT(""), o->task.queue, 0));
+    pthread_mutex_unlock(&o->asking);
+    int rc = wk_task_wait(&o->task, &answer);
+    struct wk_cursor c = wk_cursor(wk_buf_slice(&answer));
+    const uint64_t content = wk_cursor_u64(&c);
+    uint64_t here = 0;
+
+    wk_buf_fini(&answer);
+    *epoch = 0;
+    if (rc != WKIM_OK || c.bad)
+        return rc == WKIM_OK ? WKIM_ENOMEM : rc;
+    pthread_mutex_lock(&o->asking);
+    for (uint32_t i = 0; !o->task.stop && here != content && rc == WKIM_OK; i++) {
+        rc = i < wk_cluster_slot_count(n->cluster) ? im_epoch_get(n->store, i, &here) : WKIM_EAGAIN;
+        if (rc == WKIM_OK)
+            rc = im_feed_epoch_get(n->store, i, epoch);
+    }
+    pthread_mutex_unlock(&o->asking);
+    return o->task.stop ? WKIM_ESTOPPED : rc;
+}
+
+static int owner_read_record(struct wk_file_owner *o, struct wk_claim_facts *f)
+{
+    struct wk_buf in = WK_BUF_INIT, answer = WK_BUF_INIT;
+
+    f->level = atomic_load(&o->node->level);
+    if (f->level < WK_LEVEL_9) {
+        const int rc = f->level ? owner_read_epoch(o, &f->epoch) : WKIM_ENOLEADER;
+
+        /* A new cluster has no level until it is founded, and a slot answers only after that. */
+        if (f->level != atomic_load(&o->node->level))
+            return WKIM_ECONFLICT;
+        f->record = o->unstored;
+        o->was_below_level |= rc == WKIM_OK;
+        return rc;
+    }
+    wk_buf_u8(&in, o->place);
+    int rc = owner_call(o, IM_OWNER_GET, &in, &answer);
+    struct wk_cursor c = wk_cursor(wk_buf_slice(&answer));
+
+    f->epoch = wk_cursor_u64(&c);
+    f->is_rehearsal = wk_cursor_u8(&c);
+    const wkim_slice row = wk_cursor_str(&c);
+
+    if (rc == WKIM_OK)
+        rc = c.bad ? WKIM_EPROTO : owner_decode(&f->record, row);
+    wk_buf_fini(&answer);
+    return rc;
+}
+
+static bool owner_is_same(const struct im_owner *a, const struct im_owner *b)
+{
+#define SAME_FIELD(kind, name) a->name == b->name &&
+    return IM_OWNER_FIELDS(SAME_FIELD) true;
+#undef SAME_FIELD
+}
+
+static int owner_store_record(struct wk_file_owner *o, const struct wk_claim_facts *f,
+                              const struct im_owner *record)
+{
+    struct wk_buf expected = WK_BUF_INIT, row = WK_BUF_INIT, in = WK_BUF_INIT;
+
+    if (f->level < WK_LEVEL_9) {
+        o->unstored = *record;
+        return WKIM_OK;
+    }
+    if (f->record.id)
+        im_owner_encode(&expected, &f->record);
+    im_owner_encode(&row, record);
+    im_owner_swap_encode(&in, &(struct im_owner_swap){ .place = o->place,
+                                                       .expected = wk_buf_slice(&expected),
+                                                       .row = wk_buf_slice(&row) });
+    in.oom |= expected.oom || row.oom;
+    wk_buf_fini(&expected);
+    wk_buf_fini(&row);
+    return owner_call(o, IM_OWNER_SWAP, &in, NULL);
+}
+
+static bool owner_has_records(struct wk_file_owner *o)
+{
+    const wkim_node *n = o->node;
+    bool found = false;
+
+    pthread_mutex_lock(&o->asking);
+    for (uint32_t i = 0; !o->task.stop && !found && i < wk_cluster_slot_count(n->cluster); i++) {
+        struct im_file_totals t;
+
+        found = im_file_totals_stored(n->store, i, &t) != WKIM_OK || t.changes;
+    }
+    pthread_mutex_unlock(&o->asking);
+    return found;
+}
+
+static void owner_describe_data(struct wk_file_owner *o, struct wk_claim_facts *f)
+{
+    const uint64_t first_ms = o->node->first_start_ms;
+
+    f->is_bucket = o->place == IM_OWNER_OF_BUCKET;
+    f->is_upgraded = first_ms || o->was_below_level;
+    f->is_original = f->is_upgraded && !o->is_moved && (!f->epoch || f->epoch < first_ms);
+    f->is_moved = o->is_moved;
+    f->held_id = o->held_id;
+    f->renews_now = !o->has_renewed;
+    const bool is_settled =
+        f->record.role == IM_OWNER_OWNS && f->record.epoch == f->epoch && !f->is_moved;
+
+    f->has_records = is_settled || (!f->epoch && o->has_signed) || owner_has_records(o);
+}
+
+/* ---- the place ------------------------------------------------------------------------------- */
+
+static int owner_fail_in_folder(wkim_error *err, int error)
+{
+    return wk_fail(err, WKIM_EIO, "files.dir: %s",
+                   error == WK_FILE_NOT_MOUNTED ? "it lacks its folder meta" : strerror(error));
+}
+
+static int owner_read_mark(struct wk_file_owner *o, struct wk_claim_facts *f, wkim_error *err)
+{
+    struct wk_buf text = WK_BUF_INIT;
+    int rc = WKIM_OK;
+
+    if (f->is_bucket) {
+        rc = wk_objects_get(&o->bucket, MARK_OBJECT, &text, err);
+    } else {
+        const int error = wk_layout_get_mark(wk_file_dir_path(o->node), &text, &f->is_new);
+
+        if (error)
+            rc = error == ENOENT ? WKIM_ENOTFOUND : owner_fail_in_folder(err, error);
+    }
+    wk_buf_u8(&text, 0);
+    if (text.oom)
+        rc = WKIM_ENOMEM;
+    f->has_mark = rc == WKIM_OK;
+    if (f->has_mark)
+        f->mark = wk_mark_parse((const char *)text.p);
+    wk_buf_fini(&text);
+    return rc == WKIM_ENOTFOUND ? WKIM_OK : rc;
+}
+
+static int owner_write_mark(struct wk_file_owner *o, const struct wk_mark *mark, wkim_error *err)
+{
+    struct wk_buf text = WK_BUF_INIT;
+    int rc = WKIM_ENOMEM;
+
+    wk_mark_format(&text, mark);
+    if (!text.oom && o->place == IM_OWNER_OF_BUCKET) {
+        rc = wk_objects_replace(&o->bucket, MARK_OBJECT, wk_buf_slice(&text), err);
+    } else if (!text.oom) {
+        const int error =
+            wk_layout_put_mark(wk_file_dir_writer(o->node->file_dir), wk_buf_slice(&text));
+
+        rc = error ? owner_fail_in_folder(err, error) : WKIM_OK;
+    }
+    wk_buf_fini(&text);
+    return rc;
+}
+
+/* A listing is made only if it can matter. */
+static int owner_look_for_files(struct wk_file_owner *o, struct wk_claim_facts *f, wkim_error *err)
+{
+    const bool is_own = f->has_mark && f->mark.owner == f->record.id && f->record.epoch == f->epoch;
+    bool has_file = true;
+
+    if (is_own || (f->has_mark && f->mark.owner != f->held_id))
+        return WKIM_OK;
+    if (f->is_bucket) {
+        const int found = wk_objects_have_file(&o->bucket, err);
+
+        f->is_empty = found == 0;
+        return found < 0 && found != WKIM_EUNSUPPORTED ? found : WKIM_OK;
+    }
+    const int error = wk_layout_has_file(wk_file_dir_path(o->node), &has_file);
+
+    f->is_empty = !has_file;
+    return error ? owner_fail_in_folder(err, error) : WKIM_OK;
+}
+
+/* A beat is random, so one that is still there proves silence, however seldom it was read. */
+static void owner_watch(struct wk_file_owner *o, struct wk_claim_facts *f)
+{
+    const uint64_t beat = f->has_mark ? f->mark.beat : 0;
+    const bool is_same_cluster =
+        o->watch.id == f->record.id && f->record.id && f->record.epoch == f->epoch;
+
+    f->was_renewed = is_same_cluster && o->watch.beat && beat != o->watch.beat;
+    if (!is_same_cluster || beat != o->watch.beat)
+        o->watch.since_ms = wk_now_ms();
+    o->watch.id = f->record.id;
+    o->watch.beat = beat;
+    o->watch.period_ms = f->has_mark ? wk_claim_period_ms(&f->mark) : 0;
+    f->silent_ms = wk_now_ms() - o->watch.since_ms;
+}
+
+/* ---- one look -------------------------------------------------------------------------------- */
+
+/* A cluster that only waits for a restore must not mark a bucket, and one that has no files yet has
+ * nothing to protect in it. */
+static bool owner_leaves_bucket_alone(const struct wk_file_owner *o, const struct wk_claim_facts *f)
+{
+    const bool has_rested = wk_now_ms() > o->started_ms + BUCKET_REST_MS;
+
+    return f->is_bucket && !f->record.id && (!f->epoch || f->is_original) &&
+           !(has_rested && (f->has_records || f->is_upgraded));
+}
+
+/* The folder is created, and gets its key, only once the record is known. */
+static void owner_tell_folder(struct wk_file_owner *o, const struct wk_claim_facts *f)
+{
+    const bool may_create = wk_claim_may_create(f);
+
+    pthread_mutex_lock(&o->lock);
+    const bool is_news = !o->shown.is_decided || may_create != o->shown.may_create;
+
+    o->shown.is_decided = true;
+    o->shown.may_create = may_create;
+    pthread_mutex_unlock(&o->lock);
+    if (is_news && !f->is_bucket)
+        wk_file_dir_check_now(o->node->file_dir);
+}
+
+/* The record is read on both sides of the mark, so the two belong to one moment.  WKIM_ECONFLICT:
+ * another node has changed it. */
+static int owner_gather(struct wk_file_owner *o, struct wk_claim_facts *f, wkim_error *err)
+{
+    struct wk_claim_facts after = { 0 };
+    int rc = owner_read_mark(o, f, err);
+
+    if (rc == WKIM_OK)
+        rc = owner_look_for_files(o, f, err);
+    if (rc == WKIM_OK)
+        rc = owner_read_record(o, &after);
+    if (rc != WKIM_OK)
+        return rc;
+    if (after.level != f->level || after.epoch != f->epoch ||
+        !owner_is_same(&after.record, &f->record))
+        return WKIM_ECONFLICT;
+    owner_watch(o, f);
+    rc = wk_random_bytes(f->fresh, sizeof(f->fresh));
+    for (size_t i = 0; i < sizeof(f->fresh) / sizeof(f->fresh[0]); i++)
+        f->fresh[i] = f->fresh[i] >> 1 | 2;
+    return rc;
+}
+
+struct look {
+    bool is_asked, is_chosen;
+    enum wk_claim_state state;
+    uint64_t wait_s;
+    bool goes_on; /* The decision has had an effect that the next step must see. */
+    wkim_error failure, write_failure;
+};
+
+static int owner_act(struct wk_file_owner *o, const struct wk_claim_facts *f, struct look *l)
+{
+    const struct wk_claim c = wk_claim_decide(f);
+    const bool changes = !owner_is_same(&c.record, &f->record);
+    const bool owns = c.record.role == IM_OWNER_OWNS;
+    const int rc = changes ? owner_store_record(o, f, &c.record) : WKIM_OK;
+
+    /* An owner whose log is full cannot renew the mark, but must go on deleting. */
+    if (rc != WKIM_OK && (rc != WKIM_ENOSPC || c.state != WK_CLAIM_OWNER || !f->record.is_marked))
+        return rc;
+    l->is_chosen = false;
+    l->state = c.state;
+    if (c.state == WK_CLAIM_WAITS)
+        l->wait_s = f->mark.lease_s - f->silent_ms / 1000;
+    if (o->is_moved && (owns || f->level >= WK_LEVEL_9))
+        owner_note_home(o);
+    if (o->watch.id != c.record.id)
+        o->watch.since_ms = wk_now_ms();
+    o->watch.id = c.record.id;
+    if (owns)
+        o->held_id = c.record.id;
+    if (rc == WKIM_OK && c.writes_mark &&
+        owner_write_mark(o, &c.mark, &l->write_failure) == WKIM_OK) {
+        l->goes_on = !f->has_mark || c.state == WK_CLAIM_UNKNOWN;
+        o->has_renewed = true;
+        if (o->watch.beat != c.mark.beat)
+            o->watch.since_ms = wk_now_ms();
+        o->watch.beat = c.mark.beat;
+        o->watch.period_ms = wk_claim_period_ms(&c.mark);
+    }
+    return WKIM_OK;
+}
+
+static int owner_step(struct wk_file_owner *o, struct look *l)
+{
+    struct wk_claim_facts f = { .is_chosen = l->is_chosen };
+    int rc = owner_read_record(o, &f);
+
+    l->goes_on = false;
+    if (rc != WKIM_OK)
+        return rc;
+    owner_describe_data(o, &f);
+    owner_tell_folder(o, &f);
+    l->state = f.is_rehearsal ? WK_CLAIM_REHEARSAL : WK_CLAIM_UNKNOWN;
+    if (f.is_rehearsal || (!l->is_asked && owner_leaves_bucket_alone(o, &f)))
+        return WKIM_OK;
+    rc = owner_gather(o, &f, &l->failure);
+    if (rc == WKIM_OK)
+        rc = owner_act(o, &f, l);
+    l->goes_on |= rc == WKIM_ECONFLICT;
+    return rc;
+}
+
+static void owner_log(const struct wk_file_owner *o, enum wk_claim_state state)
+{
+    static const char *const names[] = {
+        [WK_CLAIM_UNKNOWN] = "unknown",     [WK_CLAIM_OWNER] = "owner",
+        [WK_CLAIM_WAITS] = "waits",         [WK_CLAIM_UNPROVEN] = "unproven",
+        [WK_CLAIM_ELSEWHERE] = "elsewhere", [WK_CLAIM_DISPUTED] = "disputed",
+        [WK_CLAIM_COPY] = "copy",           [WK_CLAIM_REHEARSAL] = "rehearsal"
+    };
+
+    wk_log(&o->node->log, state == WK_CLAIM_OWNER ? WK_LOG_INFO : WK_LOG_WARN, "node",
+           "files_owner", "state=%s", names[state]);
+}
+
+/* After a failure, the state of the last look stays, but nobody gets a confirmation. */
+static void owner_publish(struct wk_file_owner *o, const struct look *l, int rc)
+{
+    const char *cause = rc == WKIM_OK ? l->write_failure.text : l->failure.text;
+
+    pthread_mutex_lock(&o->lock);
+    const bool is_news = rc == WKIM_OK && l->state != o->shown.state;
+
+    if (rc == WKIM_OK) {
+        o->shown.state = l->state;
+        o->shown.wait_s = l->wait_s;
+    }
+    o->result = l->failure;
+    o->result.code = rc;
+    o->is_chosen |= l->is_chosen && rc == WKIM_ECONFLICT;
+    if (!*cause || !o->failing_since_ms)
+        o->failing_since_ms = *cause ? wk_now_ms() : 0;
+    const bool lasts = *cause && wk_now_ms() > o->failing_since_ms + FAILURE_SHOWN_AFTER_MS;
+
+    (void)snprintf(o->shown.failure, sizeof(o->shown.failure), "%.150s", lasts ? cause : "");
+    o->ended++;
+    pthread_cond_broadcast(&o->stepped);
+    pthread_mutex_unlock(&o->lock);
+    if (is_news)
+        owner_log(o, l->state);
+}
+
+/* Returns the time until the next look.  Each request to a bucket has a price. */
+static uint64_t owner_look(struct wk_file_owner *o)
+{
+    struct look l = { .goes_on = true };
+    int rc = WKIM_OK;
+
+    pthread_mutex_lock(&o->lock);
+    l.is_asked = o->is_asked;
+    l.is_chosen = o->is_chosen;
+    o->is_asked = o->is_chosen = false;
+    o->begun++;
+    pthread_mutex_unlock(&o->lock);
+    for (int i = 0; i < STEPS_IN_A_ROW && l.goes_on; i++)
+        rc = owner_step(o, &l);
+    owner_publish(o, &l, rc);
+    const bool is_settled = l.state == WK_CLAIM_OWNER || l.state == WK_CLAIM_COPY;
+    const uint64_t period_ms = o->watch.period_ms ? o->watch.period_ms : LOOK_MS;
+
+    if (!wk_file_ownership(o->node).is_decided || rc == WKIM_ECONFLICT ||
+        im_is_restoring(o->node->im))
+        return STARTING_MS;
+    if (o->place == IM_OWNER_OF_BUCKET && is_settled && rc == WKIM_OK)
+        return period_ms;
+    return period_ms < LOOK_MS ? period_ms : LOOK_MS;
+}
+
+/* Returns false if the thread must end. */
+static bool owner_rest(struct wk_file_owner *o, uint64_t ms)
+{
+    const uint64_t until_ms = wk_now_ms() + ms;
+
+    pthread_mutex_lock(&o->lock);
+    while (!o->is_stopped && !o->is_asked && wk_cond_wait_until(&o->stepped, &o->lock, until_ms))
+        continue;
+    const bool goes_on = !o->is_stopped;
+
+    pthread_mutex_unlock(&o->lock);
+    return goes_on;
+}
+
+static void *owner_run(void *arg)
+{
+    struct wk_file_owner *o = arg;
+
+    (void)pthread_setname_np(pthread_self(), "wk-owner");
+    while (owner_rest(o, owner_look(o)))
+        continue;
+    wk_objects_close(&o->bucket);
+    return NULL;
+}
+
+/* ---- questions ------------------------------------------------------------------------------- */
+
+struct wk_file_ownership wk_file_ownership(const wkim_node *n)
+{
+    struct wk_file_owner *o = n->file_owner;
+    struct wk_file_ownership shown = { .is_decided = true, .may_create = true };
+
+    if (o) {
+        pthread_mutex_lock(&o->lock);
+        shown = o->shown;
+        pthread_mutex_unlock(&o->lock);
+    }
+    if (im_is_rehearsal(n->im))
+        shown.state = WK_CLAIM_REHEARSAL;
+    return shown;
+}
+
+void wk_file_owner_note_versions(wkim_node *n)
+{
+    pthread_mutex_lock(&n->file_owner->lock);
+    n->file_owner->shown.has_versions = true;
+    pthread_mutex_unlock(&n->file_owner->lock);
+}
+
+bool wk_file_owner_holds_back(const wkim_node *n)
+{
+    const enum wk_claim_state state = wk_file_ownership(n).state;
+
+    return state != WK_CLAIM_UNKNOWN && state != WK_CLAIM_OWNER;
+}
+
+int wk_file_owner_confirm(struct wk_task *t, wkim_error *err)
+{
+    struct wk_file_owner *o = t->node->file_owner;
+    const uint64_t until_ms = wk_now_ms() + CONFIRM_MS;
+
+    if (im_is_rehearsal(t->node->im))
+        return WKIM_EDENIED;
+    if (!o)
+        return WKIM_OK;
+    pthread_mutex_lock(&o->lock);
+    const uint64_t look = o->begun + 1;
+
+    o->is_asked = true;
+    pthread_cond_broadcast(&o->stepped);
+    while (o->ended < look && !o->is_stopped && !t->stop && wk_now_ms() < until_ms)
+        (void)wk_cond_wait_until(&o->stepped, &o->lock, wk_now_ms() + STOP_CHECK_MS);
+    const bool has_looked = o->ended >= look;
+    const enum wk_claim_state state = o->shown.state;
+    const wkim_error result = o->result;
+
+    pthread_mutex_unlock(&o->lock);
+    if (!has_looked)
+        return wk_fail(err, WKIM_EIO, "the mark of the folder or bucket is not read in time");
+    if (result.code != WKIM_OK)
+        return *result.text ? wk_fail(err, WKIM_EIO, "%s", result.text) : WKIM_EAGAIN;
+    if (state == WK_CLAIM_COPY || state == WK_CLAIM_REHEARSAL)
+        return WKIM_EDENIED;
+    return state == WK_CLAIM_OWNER ? WKIM_OK : WKIM_EAGAIN;
+}
+
+int wk_file_owner_admit_upload(const wkim_node *n)
+{
+    const struct wk_file_ownership shown = wk_file_ownership(n);
+
+    if (shown.state == WK_CLAIM_ELSEWHERE)
+        return wk_refuse(WKIM_EBUSY, "the upload is refused: %s is not this cluster's",
+                         shown.is_bucket ? "the bucket" : "the folder at files.dir");
+    if (n->file_owner)
+        n->file_owner->has_signed = true;
+    return WKIM_OK;
+}
+
+const char *wk_file_owner_offer(const wkim_node *n)
+{
+    switch (wk_file_ownership(n).state) {
+    case WK_CLAIM_ELSEWHERE:
+        return "This cluster will keep its attachments in the folder or bucket that this node has "
+               "now, and delete there. That gives up the files that are only in the former one. If "
+               "a volume is not mounted, mount it instead.";
+    case WK_CLAIM_WAITS:
+    case WK_CLAIM_UNPROVEN:
+    case WK_CLAIM_DISPUTED:
+    case WK_CLAIM_COPY:
+        return "This cluster will own the folder or bucket of the attachments, and delete the "
+               "files that have ended here. Any other cluster that uses it loses those files, even "
+               "if its messages carry them. Go on only if this is the cluster that serves users.";
+    default: return NULL;
+    }
+}
+
+void wk_file_owner_choose(wkim_node *n)
+{
+    struct wk_file_owner *o = n->file_owner;
+
+    pthread_mutex_lock(&o->lock);
+    o->is_chosen = o->is_asked = true;
+    pthread_cond_broadcast(&o->stepped);
+    pthread_mutex_unlock(&o->lock);
+}
+
+/* ---- beginning and end ----------------------------------------------------------------------- */
+
+/* A node that is alone has the record in its own store, so its first upload need not wait. */
+static void owner_decide_alone(struct wk_file_owner *o)
+{
+    struct wk_claim_facts f = { .level = atomic_load(&o->node->level) };
+    struct wk_buf row = WK_BUF_INIT;
+
+    if (im_feed_epoch_get(o->node->store, IM_OWNER_SLOT, &f.epoch) == WKIM_OK &&
+        im_owner_stored(o->node->store, o->place, &row) == WKIM_OK &&
+        owner_decode(&f.record, wk_buf_slice(&row)) == WKIM_OK) {
+        owner_describe_data(o, &f);
+        pthread_mutex_lock(&o->lock);
+        o->shown.may_create = wk_claim_may_create(&f);
+        pthread_mutex_unlock(&o->lock);
+    }
+    wk_buf_fini(&row);
+}
+
+int wk_file_owner_new(wkim_node *n, wkim_error *err)
+{
+    const bool has_bucket = *wkim_config_get(n->cfg, "files.s3.publicUrl");
+
+    if (n->file_owner || (!has_bucket && !n->file_dir))
+        return WKIM_OK;
+    struct wk_file_owner *o = wk_calloc(1, sizeof(*o));
+
+    if (!o)
+        return wk_fail(err, WKIM_ENOMEM, "files: out of memory");
+    o->node = n;
+    o->place = has_bucket ? IM_OWNER_OF_BUCKET : IM_OWNER_OF_FOLDER;
+    o->shown.is_bucket = has_bucket;
+    o->bucket.task = &o->task;
+    pthread_mutex_init(&o->asking, NULL);
+    pthread_mutex_init(&o->lock, NULL);
+    wk_cond_init(&o->stepped);
+    n->file_owner = o;
+    return WKIM_OK;
+}
+
+int wk_file_owner_start(wkim_node *n, wkim_error *err)
+{
+    struct wk_file_owner *o = n->file_owner;
+
+    if (o) {
+        o->started_ms = wk_now_ms();
+        owner_find_home(o);
+    }
+    if (o && !n->links)
+        owner_decide_alone(o);
+    const int rc = wk_file_dir_start(n, err);
+
+    if (rc != WKIM_OK || !o)
+        return rc;
+    pthread_mutex_lock(&o->lock);
+    const bool runs = wk_task_start(&o->task, n, owner_run, o) == WKIM_OK;
+
+    pthread_mutex_unlock(&o->lock);
+    return runs ? WKIM_OK : wk_fail(err, WKIM_ENOMEM, "files: cannot start a thread");
+}
+
+void wk_file_owner_await(wkim_node *n)
+{
+    struct wk_file_owner *o = n->file_owner;
+
+    if (!o || !n->file_dir)
+        return;
+    pthread_mutex_lock(&o->lock);
+    const uint64_t look = o->begun + 1;
+
+    if (!o->await_until_ms) {
+        o->await_until_ms = wk_now_ms() + AWAIT_MS;
+        o->is_asked = !o->shown.state;
+        pthread_cond_broadcast(&o->stepped);
+    }
+    while (!o->shown.state && o->ended < look && !o->is_stopped &&
+           wk_cond_wait_until(&o->stepped, &o->lock, o->await_until_ms))
+        continue;
+    o->await_until_ms = 1;
+    pthread_mutex_unlock(&o->lock);
+}
+
+void wk_file_owner_stop(wkim_node *n)
+{
+    struct wk_file_owner *o = n->file_owner;
+
+    if (!o)
+        return;
+    pthread_mutex_lock(&o->lock);
+    if (!o->is_stopped && o->task.queue) {
+        o->task.stop = true;
+        wkim_queue_wake(o->task.queue);
+    }
+    o->is_stopped = true;
+    pthread_cond_broadcast(&o->stepped);
+    pthread_mutex_unlock(&o->lock);
+    pthread_mutex_lock(&o->asking);
+    pthread_mutex_unlock(&o->asking);
+}
+
+void wk_file_owner_end(wkim_node *n)
+{
+    wk_file_owner_stop(n);
+    if (n->file_owner)
+        wk_task_stop(&n->file_owner->task);
+}
+
+void wk_file_owner_free(wkim_node *n)
+{
+    struct wk_file_owner *o = n->file_owner;
+
+    if (!o)
+        return;
+    pthread_cond_destroy(&o->stepped);
+    pthread_mutex_destroy(&o->lock);
+    pthread_mutex_destroy(&o->asking);
+    wk_free(o);
+    n->file_owner = NULL;
+}

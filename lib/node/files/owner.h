@@ -1,0 +1,47 @@
+/* Keeps the cluster's claim to its folder or bucket (claim.c).  Any thread.  A node without either
+ * has no n->file_owner, and all calls allow that. */
+#ifndef WK_NODE_FILES_OWNER_H
+#define WK_NODE_FILES_OWNER_H
+#include "node/files/claim.h"
+#include "node/task.h"
+
+/* Call the first after wk_file_dir_new, and the second once the node has started.  That also starts
+ * the folder's thread, which must know whether it may create the folder. */
+int wk_file_owner_new(wkim_node *n, wkim_error *err);
+int wk_file_owner_start(wkim_node *n, wkim_error *err);
+/* Waits for the first decision about a folder.  All calls together wait two seconds at most. */
+void wk_file_owner_await(wkim_node *n);
+/* After this the thread calls the node no more.  It does not wait for the disk. */
+void wk_file_owner_stop(wkim_node *n);
+/* Waits for the thread.  The folder is freed after this, and before wk_file_owner_free. */
+void wk_file_owner_end(wkim_node *n);
+void wk_file_owner_free(wkim_node *n);
+
+/* This is what the last look at the mark has found. */
+struct wk_file_ownership {
+    enum wk_claim_state state;
+    bool is_bucket;
+    bool has_versions; /* An answer of the bucket has shown that, usually one about the mark. */
+    bool is_decided;   /* The node has read the cluster's record, so may_create is known. */
+    bool may_create;   /* as wk_claim_may_create */
+    uint64_t wait_s;   /* With WK_CLAIM_WAITS, the lease ends after this time. */
+    char failure[160]; /* The mark has not been read or renewed for a long time, for this cause. */
+};
+struct wk_file_ownership wk_file_ownership(const wkim_node *n);
+void wk_file_owner_note_versions(wkim_node *n);
+/* Whether the last look has found that the cluster must not delete. */
+bool wk_file_owner_holds_back(const wkim_node *n);
+
+/* For the thread of a task, before it deletes.  It reads the mark anew, and blocks.
+ *   WKIM_EDENIED  the files are another cluster's, so this one never deletes them
+ *   WKIM_EAGAIN   that is not decided yet, and the verdict says why
+ *   WKIM_EIO      the mark cannot be read */
+int wk_file_owner_confirm(struct wk_task *t, wkim_error *err);
+/* Returns WKIM_OK, or WKIM_EBUSY with the cause in wkim_last_error. */
+int wk_file_owner_admit_upload(const wkim_node *n);
+
+/* Says what the cluster gives up if it takes the place now, or returns NULL if it cannot. */
+const char *wk_file_owner_offer(const wkim_node *n);
+/* The operator has confirmed that offer. */
+void wk_file_owner_choose(wkim_node *n);
+#endif

@@ -352,7 +352,10 @@ int import_file_record(struct importing *i, const struct wk_item *item)
 
     if (is_ahead < 0)
         return is_ahead;
-    return files_put_record(i, item, is_ahead ? 0 : item->state, item->seq);
+    /* So may one that has come without its file_ids. */
+    const bool stays_unrecorded = is_ahead || import_has_dropped_file_id(i, item->file_id);
+
+    return files_put_record(i, item, stays_unrecorded ? 0 : item->state, item->seq);
 }
 
 /* NULL, or why the record is left out. */

@@ -273,8 +273,13 @@ static int import_message(struct importing *i, const struct wk_item *item)
                            .payload = item->payload };
     const bool expired = im_expired(NULL, &r, i->now_ms);
 
-    if (r.file_ids.n && i->node && wk_api_require_level(i->node, WK_LEVEL_9, "file_ids") != WKIM_OK)
-        return WKIM_EUNSUPPORTED;
+    if (r.file_ids.n && i->node && wkim_node_level(i->node) < WK_LEVEL_9) {
+        const int rc = import_drop_file_ids(i, item);
+
+        if (rc != WKIM_OK)
+            return rc;
+        r.file_ids.n = 0;
+    }
     if (import_note_files(i, item) != WKIM_OK)
         return WKIM_ENOMEM;
     if (item->seq <= i->log_have && i->node)

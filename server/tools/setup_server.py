@@ -36,6 +36,8 @@ def carry_out(args: argparse.Namespace) -> None:
     node.refuse_foreign_config(plan)
     if not plan.state.is_first and not plan.owns(layout.config):
         plan.state = State(written=plan.state.written)  # A join that was refused does not bind the machine.
+    if plan.state.rehearsal and not getattr(args, "rehearsal", False):
+        raise system.Failure("this machine has a rehearsal, which never serves users. Use a new machine for that")
     if plan.state.restore and args.command != "restore":
         raise system.Failure("a restore has not ended. Repeat `wkim-setup restore`")
     COMMANDS.get(args.command, server.plan_setup)(plan, args)

@@ -10,7 +10,7 @@ from pathlib import Path
 from urllib.parse import urlsplit
 
 USAGE = """%(prog)s NAME --origin URL --backups DIR [--alerts FILE] [--no-proxy]
-       %(prog)s restore DIR [--alone]
+       %(prog)s restore DIR [--alone] [--rehearsal]
        %(prog)s grow ADDRESS... [--files DIR]
        %(prog)s join FILE
        %(prog)s save-settings"""
@@ -67,6 +67,7 @@ def parse(words: list[str], description: str) -> argparse.Namespace:
     if command == "restore":
         add("source", type=folder, metavar="DIR", help="the backup volume, or one backup on it in place of the newest")
         add("--alone", action="store_true", help="the cluster's other nodes are lost too: come back as a single node")
+        add("--rehearsal", action="store_true", help="make a private trial copy, which is safe while the server runs elsewhere")
     elif command == "grow":
         add("addresses", type=private_address, nargs="*", metavar="ADDRESS",
             help="the private addresses of all nodes, with this one; none: only renew the certificates")

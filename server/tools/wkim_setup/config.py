@@ -42,6 +42,8 @@ def wanted_keys(layout: Layout, state: State) -> dict[str, Any]:
         "files.publicUrl": f"https://{state.name}/im",
         "files.dir": state.shared_folder or "files",
     }
+    if state.rehearsal:  # The name leads to the original.
+        del keys["external.wssAddr"], keys["files.publicUrl"]
     if state.nodes:
         keys.update({
             "cluster.addr": f"tcp://{host}:{CLUSTER_PORT}",

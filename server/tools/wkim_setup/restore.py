@@ -4,6 +4,9 @@ Clients must not reach an empty node, whoever runs the proxy. So the backup is r
 folder that gets the data directory's name only when it is whole. Until then, systemd refuses to start the node.
 
 The first machine of a cluster needs no backup while the other nodes have the data: it gets its settings and joins them.
+
+A rehearsal runs while the original serves. It only reads the volume, and gets the node alone: no proxy, which would ask for
+the name's certificate, no backups, which would prune the original's, and no alerts.
 """
 
 from __future__ import annotations
@@ -51,11 +54,13 @@ def answers(address: str) -> bool:
 def leave_cluster(plan: Plan) -> None:
     """The next `grow` makes a new join token, so a node of the lost cluster that turns up cannot mix with this one."""
     state = plan.state
-    if running := [address for address in state.peers if answers(address)]:
+    if running := [address for address in state.peers if not state.rehearsal and answers(address)]:
         raise Failure(f"the node at {running[0]} still runs, and may have newer data. Leave out --alone to join it. "
                       "To go back to the backup, stop all nodes first")
     state.nodes, state.address, state.join_token, state.shared_folder = {}, "", "", ""
     state.is_cluster = False
+    for path in certificates.AUTHORITY_KEY, plan.layout.authority, plan.layout.certificate:
+        plan.brought.files.pop(path, None)
 
 
 def plan_rejoin(plan: Plan) -> None:
@@ -81,6 +86,7 @@ def plan_data(plan: Plan, config: Config, volume: Path, backup: Path) -> None:
     if files and not files.is_relative_to(config.root_dir) and not files.is_dir():
         raise Failure(f"there is no folder {files}, which had the attachments. Mount or make it, for the user wkim")
     files_from = ["--files-from", backup / "files"] if files and (backup / "files").is_dir() else []
+    rehearsal = ["--rehearsal"] if state.rehearsal else []
 
     def close_gate() -> None:
         gate = f"[Unit]\n# `wkim-setup restore` removes this file when it has ended.\nAssertDirectoryNotEmpty={data}\n"
@@ -90,12 +96,12 @@ def plan_data(plan: Plan, config: Config, volume: Path, backup: Path) -> None:
     def fill() -> None:
         if not state.restore.get("whole"):
             if "skip" not in state.restore:
-                state.restore["skip"] = reserve_skip(volume, backup)
+                state.restore["skip"] = SKIP if state.rehearsal else reserve_skip(volume, backup)
                 state.save()
             if draft.exists():
                 shutil.rmtree(draft)
             system.run(plan.layout.server, "restore", backup, "--data", draft, "--skip-seq", state.restore["skip"],
-                       *files_from, "-c", plan.layout.config, as_user=True, show=True)
+                       *files_from, *rehearsal, "-c", plan.layout.config, as_user=True, show=True)
             state.restore["whole"] = True
             state.save()
         if draft.exists():
@@ -121,6 +127,22 @@ def choose_backup(plan: Plan, volume: Path, source: Path) -> Path:
     return backup
 
 
+def plan_rehearsal(plan: Plan, volume: Path, source: Path) -> None:
+    state, layout = plan.state, plan.layout
+    state.backups, state.proxy, state.alerts = "", False, False
+    if state.nodes:
+        leave_cluster(plan)
+    own_units = node.RESTORE_GATE.parent
+    plan.brought.files = {path: file for path, file in plan.brought.files.items()
+                          if path == backups.ENVIRONMENT or path.is_relative_to(layout.config_dir) or path.is_relative_to(own_units)}
+    backup = choose_backup(plan, volume, source)
+    config = node.plan_node(plan)
+    node.plan_start(plan, config)
+    plan_data(plan, config, volume, backup)
+    plan.closing = [f"This is a rehearsal of {backup.name}, and only this machine can reach it. It deletes no attachments, sends no "
+                    f"webhooks, notifications or alerts, and makes no backups.\nLook at it with `wkim-server status -c {layout.config}`."]
+
+
 def refuse_data(plan: Plan) -> None:
     config = Config(plan.layout, plan.layout.config.read_bytes())
     if checks.has_entries(config.data_dir) or system.is_running(node.SERVICE):
@@ -131,7 +153,12 @@ def refuse_data(plan: Plan) -> None:
 def plan_restore(plan: Plan, args: argparse.Namespace) -> None:
     source: Path = args.source
     volume = source.parent.parent if source.parent.name == "wkim" and "auto-" in source.name else source
-    checks.volume_is_there(volume)
+    if args.rehearsal and plan.state.server and not plan.state.rehearsal:
+        raise Failure("this machine has a server of its own. Rehearse on a new machine")
+    if args.rehearsal:
+        checks.is_mounted(volume)  # It may be read-only.
+    else:
+        checks.volume_is_there(volume)
     if not (volume / backups.SETTINGS).exists():
         raise Failure(f"{volume} has no {backups.SETTINGS}. Name the volume that wkim-setup got as --backups")
     plan.brought = bundle.read(volume / backups.SETTINGS, plan.layout)
@@ -140,8 +167,8 @@ def plan_restore(plan: Plan, args: argparse.Namespace) -> None:
     state = plan.state
     if state.server != plan.brought.state.server or not state.is_first:
         raise Failure(f"this machine is not the one whose backups are in {volume}. Restore on a new machine")
-    state.backups = str(volume)
-    joins = bool(state.nodes) and not args.alone
+    state.backups, state.rehearsal = str(volume), args.rehearsal
+    joins = bool(state.nodes) and not args.alone and not args.rehearsal
     data_is_from_this_restore = state.restore.get("joins" if joins else "whole")
     if plan.owns(plan.layout.config) and not data_is_from_this_restore:
         refuse_data(plan)
@@ -149,11 +176,11 @@ def plan_restore(plan: Plan, args: argparse.Namespace) -> None:
         raise Failure("to take a cluster back to a backup, stop all its nodes, and add --alone")
     if joins:
         plan_rejoin(plan)
+    elif args.rehearsal:
+        plan_rehearsal(plan, volume, source)
     else:
         if state.nodes:
             leave_cluster(plan)
-            for path in certificates.AUTHORITY_KEY, plan.layout.authority, plan.layout.certificate:
-                plan.brought.files.pop(path, None)
             plan.closing.append("It is a single node now, with its attachments on its own disk. `wkim-setup grow` adds nodes.")
         backup = choose_backup(plan, volume, source)
         plan_data(plan, server.plan_first_machine(plan), volume, backup)

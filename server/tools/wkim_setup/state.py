@@ -22,6 +22,8 @@ class State:
     backups: str = ""
     proxy: bool = True
     alerts: bool = False
+    # The machine has a trial copy of the server, without its name, backups and alerts.
+    rehearsal: bool = False
 
     # The id of each node by its private address. A single server has none.
     nodes: dict[str, int] = field(default_factory=dict)
@@ -67,7 +69,10 @@ class State:
         return State() if content is None else State.decode(content, PATH)
 
     def encode(self) -> bytes:
-        return json.dumps(dataclasses.asdict(self), indent=1).encode() + b"\n"
+        fields = dataclasses.asdict(self)
+        if not self.rehearsal:
+            del fields["rehearsal"]  # After a rollback, 0.9.0 would refuse it.
+        return json.dumps(fields, indent=1).encode() + b"\n"
 
     def for_another_machine(self) -> State:
         return dataclasses.replace(self, written={}, stale=[], restore={})

@@ -1,4 +1,5 @@
 """Clusters with a configuration of 0.9.0 roll forward and back under load, by the steps of the change log."""
+import functools
 import re
 from collections.abc import Callable
 from pathlib import Path
@@ -88,6 +89,41 @@ class Configurations(Clusters):
             srv.eventually(lambda: self.assertEqual(bool(self.differences(cluster.nodes[0])), mixed), 90)
 
         self.roll(cluster, prepare, check)
+
+    def test_start_chats_is_reported_until_every_node_has_it(self) -> None:
+        cluster = three.Cluster({"cluster": {"slotCount": 6}})
+        self.addCleanup(self.end, cluster)
+        first, people = cluster.nodes[0], [f"user{number}" for number in range(12)]
+        for node in cluster.nodes:
+            launch(OLD, node)
+        cluster.wait()
+        for uid in people:
+            self.assertEqual(first.post("/profile/set", {"uid": uid, "name": uid})[0], 200)
+        self.assertEqual(first.post("/channel", {"channel_id": "order", "channel_type": 2, "subscribers": people[:2]})[0], 200)
+
+        def named() -> list[str]:
+            status, answer = first.post("/profiles", {"login_uid": people[0], "uids": people})
+            self.assertEqual(status, 200, answer)
+            return [user["name"] for user in answer["users"] if user["name"]]
+
+        def check_reported(nodes: list[int]) -> None:
+            reasons = first.call("GET", "/cluster/health")[1]["reasons"]
+            self.assertNotIn("figures_missing", [reason["key"] for reason in reasons])
+            self.assertEqual(sorted(reason["node"] for reason in reasons if reason["key"] == "start_chats_differs"), nodes)
+
+        for node, others in zip(cluster.nodes, ([1002, 1003], [1003], []), strict=True):
+            node.options["clients"] = {"startChats": False}
+            node.write_config()
+            start(NEW, node)
+            self.settle(cluster, self.old.level)
+            srv.eventually(functools.partial(check_reported, others), 90)
+            self.assertLessEqual(set(srv.eventually(named)), set(people[:2]))
+        self.assertEqual(srv.eventually(named), people[:2])
+        self.assertIn("wkim-server upgrade", first.post("/group/settings", {"channel_id": "order", "url": "https://example.com"})[1]["msg"])
+        for node in cluster.nodes:
+            status, answer = node.post("/message/send", {"login_uid": people[0], "from_uid": people[0], "channel_id": people[2],
+                                                         "channel_type": 1, "payload": "aGk="})
+            self.assertEqual((status, answer["reason"]), (403, 13))
 
     def check_old_ways(self, node: srv.Server, uid: str) -> None:
         """One use of each door, and what only WuKongIM's values allow: other channel types, and system notices of clients."""

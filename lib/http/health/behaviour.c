@@ -79,7 +79,7 @@ static void behaviour_check_start_chats(const json_t *answers, json_t *list)
         const json_t *own = behaviour_of(answers, i);
 
         if (own && !behaviour_confines(answers, i))
-            wk_problem_add(list, WK_PROBLEM_BEHAVIOUR_DIFFERS, id, strict_id,
+            wk_problem_add(list, WK_PROBLEM_START_CHATS_DIFFERS, id, strict_id,
                            "clients.startChats is false on node %lld, but users can reach "
                            "strangers through node %lld, which %s",
                            strict_id, id,

@@ -278,6 +278,12 @@ static bool backup_counts(const struct job *j)
            j->files.left_out != WKIM_LEFT_OUT_FOLDER;
 }
 
+/* A name that is taken is the caller's mistake, and nothing for the verdict. */
+static bool backup_was_refused(const struct job *j, int rc)
+{
+    return *j->dir && rc == WKIM_EEXIST;
+}
+
 static void backup_save_predecessor(struct job *j)
 {
     char line[sizeof(j->all->predecessor.name) + 30];
@@ -310,6 +316,9 @@ static int backup_make_whole(struct job *j, uint64_t began_ms)
         (void)wk_fail(&j->err, rc, "%s", j->reader_error);
         (void)wk_mark_write(n->data_dir, FAILED_MARK, &began_ms, &(wkim_error){ 0 });
     }
+    if (backup_was_refused(j, rc))
+        (void)wk_mark_write(n->data_dir, FAILED_MARK, j->all->failed_ms ? &j->all->failed_ms : NULL,
+                            &(wkim_error){ 0 });
     backup_save_predecessor(j);
     if (rc == WKIM_OK)
         j->files.left_out = backup_left_out(j);
@@ -347,7 +356,8 @@ static void *backup_main(void *arg)
     pthread_mutex_lock(&j->all->lock);
     j->done = true;
     j->all->failures += !good;
-    if (j->with_files || *j->reader_error || (good && backup_counts(j))) {
+    if ((j->with_files && !backup_was_refused(j, rc)) || *j->reader_error ||
+        (good && backup_counts(j))) {
         j->all->failed_ms = good ? 0 : began_ms;
         j->all->failure = j->err;
     }

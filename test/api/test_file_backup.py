@@ -138,6 +138,10 @@ class Whole(WithBackups):
         self.assertEqual((self.metric("wkim_backup_failures_total"), self.shows_failure()), (0, False))
         for command in "wkim-server backup whole", "wkim-server backup - --files-to fetched >stream":
             self.assertTrue(counts(command), command)
+        self.assertIn("take another folder", self.run_tool("wkim-server backup whole", 1))
+        self.server.stop()
+        self.server.start()
+        self.assertFalse(self.shows_failure())
         self.assertEqual(self.server.post("/cluster/backup", {"name": "route"})[1]["files"], 1)
         self.assertEqual(self.server.call("POST", "/manager/v1/backups", {"name": "button"}, port="manager")[0], 202)
         srv.wait_for((self.server.root / "data/backups/button/files" / file).exists)

@@ -1,4 +1,4 @@
-/* A list is a subfolder of meta/, with one small file for each attachment.  So all nodes add to the
+/* A list has one small file in meta/ for each of its attachments.  So all nodes add to the
  * same list without a lock, it outlasts their restarts, and a restore needs to ask none of them.
  *
  * A restore of lost files takes only what is listed.  The rest of a backup may have been deleted or
@@ -19,25 +19,27 @@
 #include "base/sized.h"
 
 #define FILE_MODE 0660
-#define FOLDER_MODE 0770
 
 /* ---- the lists ------------------------------------------------------------------------------- */
+
+static const char *const listed_prefixes[] = {
+    [WK_FILES_LOST] = "lost-", [WK_FILES_AWAITED] = "awaited-"
+};
 
 static void listed_separate(char *id, char separator)
 {
     id[IM_FILE_CHANNEL_AT - 1] = id[IM_FILE_RANDOM_AT - 1] = separator;
 }
 
-/* Without an id, this is the list's folder.  A path that is too long becomes empty. */
+/* A path that is too long becomes empty. */
 static const char *listed_path(char path[PATH_MAX], const char *root, enum wk_file_list list,
                                const char *id)
 {
-    const int n = snprintf(path, PATH_MAX, "%s/meta/%s/%s", root,
-                           list == WK_FILES_LOST ? "lost" : "awaited", id);
+    const int n = snprintf(path, PATH_MAX, "%s/meta/%s%s", root, listed_prefixes[list], id);
 
     if (n >= PATH_MAX)
         path[0] = '\0';
-    else if (*id)
+    else
         listed_separate(path + n - IM_FILE_ID_BYTES, '-');
     return path;
 }
@@ -45,9 +47,6 @@ static const char *listed_path(char path[PATH_MAX], const char *root, enum wk_fi
 int wk_listed_put(const char *root, const struct wk_listed_file *f)
 {
     char path[PATH_MAX];
-
-    if (mkdir(listed_path(path, root, f->list, ""), FOLDER_MODE) != 0 && errno != EEXIST)
-        return errno;
     const int fd = open(listed_path(path, root, f->list, f->id),
                         O_WRONLY | O_CREAT | O_CLOEXEC | O_NOFOLLOW, FILE_MODE);
 
@@ -63,11 +62,11 @@ int wk_listed_put(const char *root, const struct wk_listed_file *f)
     return error;
 }
 
-void wk_listed_drop(const char *root, enum wk_file_list list, const char *id)
+bool wk_listed_drop(const char *root, enum wk_file_list list, const char *id)
 {
     char path[PATH_MAX];
 
-    (void)unlink(listed_path(path, root, list, id));
+    return unlink(listed_path(path, root, list, id)) == 0;
 }
 
 bool wk_listed_has(const char *root, enum wk_file_list list, const char *id)
@@ -82,10 +81,12 @@ static bool listed_read(int folder, const char *name, struct wk_listed_file *f)
 {
     char text[48] = "", *rest;
     struct stat st = {};
+    const size_t skipped = strlen(listed_prefixes[f->list]);
 
-    if (strlen(name) != IM_FILE_ID_BYTES)
+    if (strlen(name) != skipped + IM_FILE_ID_BYTES ||
+        memcmp(name, listed_prefixes[f->list], skipped) != 0)
         return false;
-    memcpy(f->id, name, sizeof(f->id));
+    memcpy(f->id, name + skipped, sizeof(f->id));
     listed_separate(f->id, '/');
     const int fd = openat(folder, name, O_RDONLY | O_CLOEXEC | O_NOFOLLOW | O_NONBLOCK);
     const bool is_read = fd >= 0 && fstat(fd, &st) == 0 && read(fd, text, sizeof(text) - 1) >= 0;
@@ -103,11 +104,14 @@ int wk_listed_each(const char *root, enum wk_file_list list,
 {
     struct wk_listed_file f = { .list = list };
     char path[PATH_MAX];
-    DIR *dir = opendir(listed_path(path, root, list, ""));
     int error = 0;
 
+    if (wk_backup_path(path, root, "meta", nullptr) != WKIM_OK)
+        return ENAMETOOLONG;
+    DIR *dir = opendir(path);
+
     if (!dir)
-        return errno == ENOENT ? 0 : errno;
+        return errno;
     for (const struct dirent *e; (e = wk_folder_next(dir, &error));)
         if (listed_read(dirfd(dir), e->d_name, &f) && !each(user, &f))
             break;

@@ -22,7 +22,8 @@ struct wk_listed_file {
 };
 /* Returns 0 or an errno.  An entry that is there keeps what it knows of the record. */
 int wk_listed_put(const char *root, const struct wk_listed_file *f);
-void wk_listed_drop(const char *root, enum wk_file_list list, const char *id);
+/* Returns whether it has removed an entry. */
+bool wk_listed_drop(const char *root, enum wk_file_list list, const char *id);
 bool wk_listed_has(const char *root, enum wk_file_list list, const char *id);
 /* Calls `each` until it returns false.  Returns 0 or an errno. */
 int wk_listed_each(const char *root, enum wk_file_list list,

@@ -56,11 +56,20 @@ static const char *restic_value(const char *const *options, size_t *at, const ch
 
 static bool restic_is_for_access(const char *const *options, size_t *at)
 {
-    static const char *const with_value[] = {
-        "-r",         "--repo", "--repository-file", "-p",       "--password-file", "-o",
-        "--option",   "--key-hint", "--password-command", "--cacert", "--tls-client-cert",
-        "--cache-dir", "--retry-lock", "--http-user-agent"
-    };
+    static const char *const with_value[] = { "-r",
+                                              "--repo",
+                                              "--repository-file",
+                                              "-p",
+                                              "--password-file",
+                                              "-o",
+                                              "--option",
+                                              "--key-hint",
+                                              "--password-command",
+                                              "--cacert",
+                                              "--tls-client-cert",
+                                              "--cache-dir",
+                                              "--retry-lock",
+                                              "--http-user-agent" };
 
     for (size_t i = 0; i < sizeof(with_value) / sizeof(*with_value); i++) {
         if (restic_value(options, at, with_value[i]))
@@ -273,9 +282,10 @@ static int restic_lock(struct wk_archive *a)
 static int restic_begin_messages(struct wk_archive *a, int *fd)
 {
     struct restic *r = (struct restic *)a;
-    const int rc = restic_start(
-        r, &r->saver, WORDS("backup", "--host", r->host, "--stdin", "--stdin-filename", STREAM_NAME),
-        WK_PROGRAM_READS);
+    const int rc =
+        restic_start(r, &r->saver,
+                     WORDS("backup", "--host", r->host, "--stdin", "--stdin-filename", STREAM_NAME),
+                     WK_PROGRAM_READS);
 
     *fd = r->saver.fd;
     return rc;
@@ -385,7 +395,8 @@ static int restic_strike_files(struct wk_archive *a, const struct wk_saved *s, j
     int rc = search.found ? restic_ask(r, WORDS("ls", "--json", snapshot), restic_find_one, &search)
                           : wk_fail(a->err, WKIM_ENOMEM, "no memory to search a snapshot");
 
-    json_object_foreach(search.found, id, path) {
+    json_object_foreach(search.found, id, path)
+    {
         if (rc >= 0)
             rc = restic_is_intact(r, snapshot, id, json_string_value(path));
         if (rc > 0)
@@ -401,9 +412,9 @@ static int restic_pin(struct wk_archive *a, const struct wk_saved *s, unsigned p
     const char *first = *s->messages ? s->messages : s->files;
     const char *second = *s->messages && *s->files ? restic_id(r, s->files) : NULL;
     const bool is_predecessor = pins & WK_PIN_PREDECESSOR;
-    const int rc = restic_run(
-        r, WORDS("tag", "--quiet", pins ? "--add" : "--remove", TAG_KEEP,
-                 is_predecessor ? "--add" : "--remove", TAG_PREDECESSOR, restic_id(r, first), second));
+    const int rc = restic_run(r, WORDS("tag", "--quiet", pins ? "--add" : "--remove", TAG_KEEP,
+                                       is_predecessor ? "--add" : "--remove", TAG_PREDECESSOR,
+                                       restic_id(r, first), second));
 
     return rc == WKIM_OK ? restic_load(r) : rc;
 }
@@ -424,9 +435,9 @@ static void restic_free(struct wk_archive *a)
 struct wk_archive *wk_archive_in_restic(const wkim_backup_job *job, wkim_error *err)
 {
     static const struct wk_archive_calls calls = {
-        restic_lock,       restic_list,    restic_begin_messages, restic_end_messages,
-        restic_save_files, restic_publish, restic_name,           restic_read_head,
-        restic_strike_files, restic_pin,   NULL,                  restic_free
+        restic_lock,    restic_list, restic_begin_messages, restic_end_messages, restic_save_files,
+        restic_publish, restic_name, restic_read_head,      restic_strike_files, restic_pin,
+        NULL,           restic_free
     };
     struct restic *r = wk_malloc(sizeof(*r));
 

@@ -100,10 +100,11 @@ static int check_put_lost(const struct wk_file_check *c, const struct wk_listed_
                                                                  : wk_listed_put(c->root, f);
 }
 
-static void check_drop(const struct wk_file_check *c, const struct wk_listed_file *f)
+/* Returns whether the entry has gone. */
+static bool check_drop(const struct wk_file_check *c, const struct wk_listed_file *f)
 {
-    if (wk_file_ownership(c->node).state == WK_CLAIM_OWNER)
-        wk_listed_drop(c->root, f->list, f->id);
+    return wk_file_ownership(c->node).state == WK_CLAIM_OWNER &&
+           wk_listed_drop(c->root, f->list, f->id);
 }
 
 /* ---- entries that are not in the folder ------------------------------------------------------ */
@@ -203,12 +204,8 @@ static bool check_is_still_lost(struct wk_file_check *c, const struct wk_listed_
 
     if (f->bytes && check_has_left(c, f, IM_FILE_CARRIED, IM_FILE_CARRIED))
         return false;
-    if (is_absent && !f->bytes) { /* Only its record can tell whether it is missed. */
-        wk_file_check_ask(c->node, WK_FILE_PASS_RECORDS);
-        return false;
-    }
     if (is_absent)
-        return !wk_listed_has(c->root, WK_FILES_AWAITED, f->id);
+        return f->bytes && !wk_listed_has(c->root, WK_FILES_AWAITED, f->id);
     if (!c->rereads && !check_may_have_changed(c, f))
         return true;
     if (wk_listed_is_intact(c->root, f))
@@ -230,8 +227,9 @@ static bool check_review_lost(void *user, const struct wk_listed_file *f)
 
     if (check_is_still_lost(c, f))
         check_count(c, f);
-    else
-        check_drop(c, f);
+    else if (check_drop(c, f) &&
+             !f->bytes) /* If it has gone, its record tells whether it is lost. */
+        wk_file_check_ask(c->node, WK_FILE_PASS_RECORDS);
     return !c->task.stop;
 }
 

@@ -42,14 +42,14 @@ int wk_archive_lock(struct wk_archive *a, int fd, const char *place)
     return WKIM_OK;
 }
 
-int wk_archive_fetch_files(struct wk_archive *a, const char *previous, wkim_backup_files *out)
+int wk_archive_fetch_files(struct wk_archive *a, const char *to, const char *previous, wkim_backup_files *out)
 {
     const wkim_backup_copy_options how = { .fetch = a->job->fetch,
                                            .user = a->job->user,
-                                           .to = a->files,
+                                           .to = to ? to : a->files,
                                            .previous = previous,
                                            .reserve = a->job->reserve };
-    const int rc = wk_backup_path(a->files, a->scratch, WK_BACKUP_FILES, a->err);
+    const int rc = to ? WKIM_OK : wk_backup_path(a->files, a->scratch, WK_BACKUP_FILES, a->err);
 
     return rc == WKIM_OK ? wk_files_copy(&how, out, a->err) : rc;
 }

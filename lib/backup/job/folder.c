@@ -4,7 +4,7 @@
  *   incomplete-auto-<time>/  the messages of the latest run whose attachments have failed
  *   .unfinished/             the backup that is being written or deleted
  *   .lock */
-#include "base/folder.h"
+#include "backup/job/archive.h"
 
 #include <errno.h>
 #include <fcntl.h>
@@ -15,8 +15,8 @@
 
 #include "backup/file.h"
 #include "backup/files.h"
-#include "backup/job/archive.h"
 #include "base/clock.h"
+#include "base/folder.h"
 #include "base/mem.h"
 
 #define COMPLETE "auto-"
@@ -174,7 +174,7 @@ static int folder_save_files(struct wk_archive *a, const char *files_dir, wkim_b
         n--;
     if (n)
         folder_path(a, a->older[n - 1].files, WK_BACKUP_FILES, previous);
-    return wk_archive_fetch_files(a, n ? previous : NULL, out);
+    return wk_archive_fetch_files(a, NULL, n ? previous : NULL, out);
 }
 
 /* It loses its name first, because half of a backup must not look like a whole one. */
@@ -293,14 +293,15 @@ static void folder_free(struct wk_archive *a)
 struct wk_archive *wk_archive_in_folder(const wkim_backup_job *job, wkim_error *err)
 {
     static const struct wk_archive_calls calls = {
-        folder_lock,       folder_list,    folder_begin_messages, folder_end_messages,
-        folder_save_files, folder_publish, folder_name,           folder_read_head,
-        folder_strike_files, folder_pin,   folder_prune,          folder_free
+        .lock = folder_lock, .list = folder_list, .begin_messages = folder_begin_messages,
+        .end_messages = folder_end_messages, .save_files = folder_save_files, .publish = folder_publish, .name = folder_name,
+        .read_head = folder_read_head, .strike_files = folder_strike_files, .pin = folder_pin, .prune = folder_prune,
+        .free = folder_free
     };
     struct folder *f = wk_malloc(sizeof(*f));
 
     if (f)
-        *f = (struct folder){ .archive = { .calls = &calls, .job = job, .err = err },
+        *f = (struct folder){ .archive = { .calls = &calls, .job = job, .err = err, .place = job->dir },
                               .lock = -1,
                               .messages = -1 };
     return (struct wk_archive *)f;

@@ -1,6 +1,8 @@
-/* One run of a scheduled backup.  The stream is verified on its way into the archive, and stays open
- * until all is stored, so the node counts only whole backups and hears of every failure.  Nothing is
- * pruned before the node has confirmed the new backup. */
+/* One run of a backup job.  The stream is verified on its way into the archive, and stays open
+ * until all is stored, so the node counts only whole backups and hears of every failure.  Nothing
+ * is pruned before the node has confirmed the new backup. */
+#include "backup/job/archive.h"
+
 #include <errno.h>
 #include <fcntl.h>
 #include <inttypes.h>
@@ -8,7 +10,6 @@
 #include <unistd.h>
 
 #include "backup/file.h"
-#include "backup/job/archive.h"
 #include "base/cursor.h"
 #include "base/mem.h"
 #include "base/sized.h"
@@ -44,10 +45,8 @@ static int job_write(const struct run *r, wkim_slice bytes, wkim_error *err)
     for (size_t done = 0; rc == WKIM_OK && done < bytes.n;) {
         const ssize_t n = write(r->out, bytes.p + done, bytes.n - done);
 
-        if (n < 0 && errno == EPIPE)
-            return wk_fail(err, WKIM_EIO, "restic has ended before the end of the backup");
         if (n < 0 && errno != EINTR)
-            return wk_backup_errno(err, r->archive->scratch);
+            return wk_backup_errno(err, r->archive->place);
         done += n > 0 ? (size_t)n : 0;
     }
     return rc;
@@ -95,7 +94,8 @@ static int job_note_rows(struct run *r)
     if (has_state && slot == 0)
         r->restored = state.backup;
     r->messages += wk_backup_count_messages(column, rows);
-    for (c = wk_cursor(rows); im_restored_next_carried(column, &c, &id, &file.bytes);) {
+    c = wk_cursor(rows);
+    while (r->carried && im_restored_next_carried(column, &c, &id, &file.bytes)) {
         memcpy(file.id, id.p, IM_FILE_ID_BYTES);
         if (fwrite(&file, sizeof(file), 1, r->carried) != 1)
             return wk_backup_errno(r->err, r->archive->scratch);
@@ -117,10 +117,8 @@ static int job_make_list(struct run *r)
 static int job_save_messages(struct run *r)
 {
     struct wk_backup_file *f = &r->file;
-    int rc = job_make_list(r);
+    int rc = r->archive->calls->begin_messages(r->archive, &r->out);
 
-    if (rc == WKIM_OK)
-        rc = r->archive->calls->begin_messages(r->archive, &r->out);
     if (rc != WKIM_OK)
         return rc;
     FILE *stream = fopencookie(r, "r", (cookie_io_functions_t){ .read = job_pull });
@@ -190,43 +188,61 @@ static void job_close_list(struct run *r)
     r->carried = NULL;
 }
 
+static int job_publish(struct run *r, bool is_whole)
+{
+    job_close_list(r);
+    return r->archive->calls->publish ? r->archive->calls->publish(r->archive, is_whole) : WKIM_OK;
+}
+
 static int job_keep_only_messages(struct run *r, int rc)
 {
     const wkim_error cause = *r->err;
 
-    job_close_list(r);
-    if (r->archive->calls->publish(r->archive, false) != WKIM_OK)
+    if (job_publish(r, false) != WKIM_OK)
         return wk_fail(r->err, rc, "%s", cause.text);
-    wk_archive_say(r->archive, true,
-                   "the attachments were not saved, so no backup is pruned. If you save them in "
-                   "another way, give --no-files");
+    if (r->job->dir)
+        wk_archive_say(r->archive, true,
+                       "the attachments were not saved, so no backup is pruned. If you save them "
+                       "in another way, give --no-files");
     return wk_fail(r->err, rc, "only the messages were saved: %.200s", cause.text);
+}
+
+/* restic finds out by itself what is new. */
+static void job_say_counts(const struct run *r, const wkim_backup_files *files)
+{
+    char of_them[50] = "";
+
+    if (files->files && !r->job->restic)
+        (void)snprintf(of_them, sizeof(of_them), ", %" PRIu64 " of them new", files->copied);
+    wk_archive_say(r->archive, false, "%" PRIu64 " messages, %" PRIu64 " attachments%s",
+                   r->messages, files->files, of_them);
+    if (files->damaged)
+        wk_archive_say(r->archive, true,
+                       "%" PRIu64 " damaged attachments were left out: see `status`",
+                       files->damaged);
 }
 
 static int job_store(struct run *r, const char *files_dir)
 {
     struct wk_archive *a = r->archive;
-    const bool has_files = files_dir && !r->job->no_files;
+    const bool has_older = a->calls->lock;
     wkim_backup_files files = WKIM_INIT(wkim_backup_files);
-    int rc = a->calls->list(a);
+    int rc = has_older ? a->calls->list(a) : WKIM_OK;
 
+    if (rc == WKIM_OK && has_older && files_dir)
+        rc = job_make_list(r);
     if (rc == WKIM_OK)
         rc = job_save_messages(r);
-    if (rc == WKIM_OK)
+    if (rc == WKIM_OK && has_older)
         rc = job_keep_predecessors(r);
-    if (rc == WKIM_OK && has_files && (rc = a->calls->save_files(a, files_dir, &files)) != WKIM_OK)
+    if (rc == WKIM_OK && files_dir && (rc = a->calls->save_files(a, files_dir, &files)) != WKIM_OK)
         return job_keep_only_messages(r, rc);
-    if (rc == WKIM_OK && has_files)
+    if (rc == WKIM_OK && r->carried)
         rc = job_keep_last_copies(r);
-    job_close_list(r);
     if (rc == WKIM_OK)
-        rc = a->calls->publish(a, true);
-    if (rc == WKIM_OK && r->job->dir)
-        wk_archive_say(a, false, "%" PRIu64 " messages, %" PRIu64 " attachments, %" PRIu64
-                       " of them new", r->messages, files.files, files.copied);
-    else if (rc == WKIM_OK)
-        wk_archive_say(a, false, "%" PRIu64 " messages, %" PRIu64 " attachments", r->messages,
-                       files.files);
+        rc = job_publish(r, true);
+    if (rc == WKIM_OK)
+        job_say_counts(r, &files);
     return rc;
 }
 
@@ -234,32 +250,39 @@ static int job_store(struct run *r, const char *files_dir)
 static int job_run(struct run *r)
 {
     const wkim_backup_job *job = r->job;
+    const bool has_place_for_files = job->dir || job->restic || job->files_to;
+    const wkim_backup_options how = { .size = sizeof(how),
+                                      .files = has_place_for_files && !job->no_files,
+                                      .dedup = job->restic != NULL };
     const char *files_dir = NULL;
-    int rc = r->archive->calls->lock(r->archive);
+    int rc = r->archive->calls->lock ? r->archive->calls->lock(r->archive) : WKIM_OK;
 
     if (rc == WKIM_EBUSY)
         return rc;
-    const int opened = job->open(job->user, job->restic != NULL, &files_dir);
+    const int opened = job->open(job->user, &how, &files_dir);
 
     if (opened != WKIM_OK)
         return rc != WKIM_OK ? rc : wk_fail(r->err, opened, "the node has not begun a backup");
     if (rc == WKIM_OK)
-        rc = job_store(r, files_dir);
+        rc = job_store(r, how.files ? files_dir : NULL);
     if (rc != WKIM_OK && r->err->code != rc)
         (void)wk_fail(r->err, rc, "%s", wkim_strerror(rc));
     const int closed = job->close(job->user, rc == WKIM_OK ? NULL : r->err->text,
                                   r->knows_predecessor ? r->predecessor : NULL);
 
     if (rc == WKIM_OK && closed != WKIM_OK)
-        return wk_fail(r->err, closed, "the node has not confirmed the backup, so none is pruned");
+        return wk_fail(r->err, closed, "the node has not confirmed the backup");
     return rc == WKIM_OK ? wk_keep_prune(r->archive) : rc;
 }
 
 static int job_open_archive(struct wk_archive **out, const wkim_backup_job *job, wkim_error *err)
 {
-    if (!job->dir == !job->restic || (job->dir && !*job->dir))
-        return wk_fail(err, WKIM_EINVAL, "a backup job needs either dir or restic");
-    *out = job->dir ? wk_archive_in_folder(job, err) : wk_archive_in_restic(job, err);
+    if (job->dir ? job->restic || !*job->dir : !job->restic && (job->fd < 0 || job->fd > INT_MAX))
+        return wk_fail(err, WKIM_EINVAL, "a backup job needs one of dir, restic and fd");
+    if (job->dir)
+        *out = wk_archive_in_folder(job, err);
+    else
+        *out = job->restic ? wk_archive_in_restic(job, err) : wk_archive_in_output(job, err);
     return *out ? WKIM_OK : wk_fail(err, WKIM_ENOMEM, "no memory for a backup job");
 }
 
@@ -332,8 +355,8 @@ int wkim_backup_job_newest(const wkim_backup_job *job, char **name)
 
     if (rc != WKIM_OK)
         return rc;
-    if (!name)
-        return wk_refuse(WKIM_EINVAL, "name is NULL");
+    if (!name || (!j.dir && !j.restic))
+        return wk_refuse(WKIM_EINVAL, "name is NULL, or the job has neither dir nor restic");
     *name = NULL;
     rc = job_open_archive(&a, &j, &err);
     if (rc == WKIM_OK)

@@ -1,6 +1,6 @@
 /* restic takes any end of its input for success, and a pipe ends when its writer dies.  So a second
- * process, the guard, holds the pipe open too.  It lets go when it is told that all was written.  If
- * its own pipe ends without that word, it first ends the program. */
+ * process, the guard, holds the pipe open too.  It lets go when it is told that all was written.
+ * If its own pipe ends without that word, it first ends the program. */
 #include "backup/job/program.h"
 
 #include <errno.h>

@@ -4,6 +4,8 @@
  *
  * That command keeps some snapshots of each host and path, so both must be the same every night.
  * The host is therefore "wkim" with the operator's tags, and fetched files have a fixed folder. */
+#include "backup/job/archive.h"
+
 #include <ctype.h>
 #include <errno.h>
 #include <fcntl.h>
@@ -13,7 +15,6 @@
 
 #include "backup/file.h"
 #include "backup/files.h"
-#include "backup/job/archive.h"
 #include "backup/job/program.h"
 #include "backup/label.h"
 #include "base/folder.h"
@@ -296,18 +297,21 @@ static int restic_end_messages(struct wk_archive *a)
     return wk_program_finish(&((struct restic *)a)->saver, a->err);
 }
 
-/* restic reads the node's folder itself if this host has it. */
+/* restic reads the node's folder itself if this user on this host can read it. */
 static int restic_save_files(struct wk_archive *a, const char *files_dir, wkim_backup_files *out)
 {
     struct restic *r = (struct restic *)a;
     char key[PATH_MAX], meta[PATH_MAX];
     int rc = wk_backup_path(key, files_dir, "meta/key", a->err);
-    const bool is_here = rc == WKIM_OK && access(key, R_OK) == 0;
+    const int probe = rc == WKIM_OK ? open(key, O_RDONLY | O_CLOEXEC) : -1;
+    const bool is_here = probe >= 0;
 
-    if (is_here)
+    if (is_here) {
+        close(probe);
         memcpy(a->files, files_dir, strlen(files_dir) + 1);
-    else if (rc == WKIM_OK)
-        rc = wk_archive_fetch_files(a, NULL, out);
+    } else if (rc == WKIM_OK) {
+        rc = wk_archive_fetch_files(a, NULL, NULL, out);
+    }
     if (rc == WKIM_OK)
         rc = wk_backup_path(meta, a->files, "meta/*", a->err);
     if (rc == WKIM_OK)
@@ -317,12 +321,6 @@ static int restic_save_files(struct wk_archive *a, const char *files_dir, wkim_b
     if (rc == WKIM_OK && is_here)
         rc = wk_files_copy(&(wkim_backup_copy_options){ .from = files_dir }, out, a->err);
     return rc;
-}
-
-static int restic_publish(struct wk_archive *a, bool is_whole)
-{
-    (void)a, (void)is_whole; /* Each snapshot is visible as soon as it is whole. */
-    return WKIM_OK;
 }
 
 /* ---- the older ones -------------------------------------------------------------------------- */
@@ -435,13 +433,14 @@ static void restic_free(struct wk_archive *a)
 struct wk_archive *wk_archive_in_restic(const wkim_backup_job *job, wkim_error *err)
 {
     static const struct wk_archive_calls calls = {
-        restic_lock,    restic_list, restic_begin_messages, restic_end_messages, restic_save_files,
-        restic_publish, restic_name, restic_read_head,      restic_strike_files, restic_pin,
-        NULL,           restic_free
+        .lock = restic_lock, .list = restic_list, .begin_messages = restic_begin_messages,
+        .end_messages = restic_end_messages, .save_files = restic_save_files, .name = restic_name,
+        .read_head = restic_read_head, .strike_files = restic_strike_files, .pin = restic_pin,
+        .free = restic_free
     };
     struct restic *r = wk_malloc(sizeof(*r));
 
     if (r)
-        *r = (struct restic){ .archive = { .calls = &calls, .job = job, .err = err }, .lock = -1 };
+        *r = (struct restic){ .archive = { .calls = &calls, .job = job, .err = err, .place = "restic" }, .lock = -1 };
     return (struct wk_archive *)r;
 }

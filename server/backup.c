@@ -3,13 +3,11 @@
 
 #include <errno.h>
 #include <jansson.h>
-#include <poll.h>
 #include <pthread.h>
 #include <signal.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
-#include <sys/ioctl.h>
 #include <sys/stat.h>
 #include <time.h>
 #include <unistd.h>
@@ -27,11 +25,9 @@
 struct watch {
     const wkim_config *cfg;
     long long stream; /* 0: the server writes a file */
-    bool dedup;       /* a read may then have to wait for a pass over all data */
     sigset_t signals;
     const struct wk_options *o;
     pthread_t thread;
-    json_t *opened; /* the node's answer to the opening of the stream */
 };
 
 static long long backup_number(const json_t *object, const char *name)
@@ -88,126 +84,6 @@ static void *backup_watch(void *arg)
     return NULL;
 }
 
-/* True when the output is on disk, or the reader of its pipe has taken all of it. */
-static bool backup_flush(void)
-{
-    struct pollfd out = {.fd = STDOUT_FILENO};
-    struct stat st;
-    int unread, gone = 0;
-
-    if (fstat(STDOUT_FILENO, &st) != 0)
-        return false;
-    while (S_ISFIFO(st.st_mode) && ioctl(STDOUT_FILENO, FIONREAD, &unread) == 0 && unread > 0) {
-        errno = EPIPE;
-        if (gone > 0)
-            return false;
-        gone = poll(&out, 1, 20);
-    }
-    return !S_ISREG(st.st_mode) || fsync(STDOUT_FILENO) == 0;
-}
-
-/* Without stdio: under TSan, _exit waits for the lock of a stream whose reader has stalled. */
-static bool backup_put(const char *p, size_t n)
-{
-    for (size_t done = 0; done < n;) {
-        const ssize_t written = write(STDOUT_FILENO, p + done, n - done);
-
-        if (written < 0 && errno != EINTR)
-            return false;
-        done += written > 0 ? (size_t)written : 0;
-    }
-    return true;
-}
-
-static int backup_write(const wkim_config *cfg, const struct wk_asked *chunk)
-{
-    const uint64_t reserve = (uint64_t)wkim_config_int(cfg, "storage.reserve");
-    const bool fits = wkim_backup_check_space(STDOUT_FILENO, chunk->n, reserve) == WKIM_OK;
-
-    if (fits && (chunk->n ? backup_put(chunk->text, chunk->n) : backup_flush()))
-        return 0;
-    fprintf(stderr, "backup: standard output: %s\n",
-            fits ? strerror(errno) : wkim_last_error()->text);
-    return 1;
-}
-
-struct fetching {
-    const struct watch *w;
-    struct wk_asked chunk;
-};
-
-static int backup_fetch(void *user, const char *name, uint64_t offset, wkim_slice *bytes)
-{
-    struct fetching *f = user;
-    char body[256];
-
-    (void)snprintf(body, sizeof(body), "{\"stream_id\":%lld,\"name\":\"%s\",\"offset\":%llu}",
-                   f->w->stream, name, (unsigned long long)offset);
-    free(f->chunk.text);
-    const int rc = wk_ask_bytes(f->w->cfg, STREAM "/files", body, &f->chunk);
-
-    *bytes = (wkim_slice){(const uint8_t *)f->chunk.text, f->chunk.n};
-    return rc == 0 ? WKIM_OK : WKIM_EIO;
-}
-
-static int backup_copy_files(const struct watch *w)
-{
-    struct fetching f = {w, {.seconds = READ_S, .keeps = true}};
-    wkim_backup_files done = WKIM_INIT(wkim_backup_files);
-    const wkim_backup_copy_options how = {
-        .size = sizeof(how), .fetch = backup_fetch, .user = &f,
-        .to = w->o->files_to, .previous = w->o->previous,
-        .reserve = (uint64_t)wkim_config_int(w->cfg, "storage.reserve")};
-    const int rc = wkim_backup_copy_files(&how, &done);
-
-    if (rc == WKIM_OK)
-        fprintf(stderr, "backup: %llu attachments, %llu of them new\n",
-                (unsigned long long)done.files, (unsigned long long)done.copied);
-    else
-        fprintf(stderr, "backup: only the messages were saved: %s\n", wkim_last_error()->text);
-    if (done.damaged)
-        fprintf(stderr, "backup: %llu damaged attachments were left out: see `status`\n",
-                (unsigned long long)done.damaged);
-    free(f.chunk.text);
-    wk_ask_end(&f.chunk);
-    return rc != WKIM_OK;
-}
-
-static int backup_read(const struct watch *w, uint64_t offset, struct wk_asked *chunk)
-{
-    char body[96];
-
-    (void)snprintf(body, sizeof(body), "{\"stream_id\":%lld,\"offset\":%llu}", w->stream,
-                   (unsigned long long)offset);
-    chunk->seconds = w->dedup ? 0 : READ_S;
-    return wk_ask_bytes(w->cfg, STREAM "/read", body, chunk);
-}
-
-static int backup_to_output(const struct watch *w, json_t **answer)
-{
-    struct wk_asked chunk = {0};
-    unsigned long long offset = 0;
-    const char *folder = json_string_value(json_object_get(w->opened, "files_dir"));
-    char body[96];
-    int rc;
-
-    do {
-        rc = backup_read(w, offset, &chunk);
-        if (rc == 0)
-            rc = backup_write(w->cfg, &chunk);
-        offset += chunk.n;
-        free(chunk.text);
-    } while (rc == 0 && chunk.n);
-    if (rc == 0 && w->o->files_to && folder && *folder)
-        rc = backup_copy_files(w);
-    if (rc != 0) {
-        json_decref(backup_tell(w, STREAM "/close"));
-        return rc;
-    }
-    (void)snprintf(body, sizeof(body), "{\"stream_id\":%lld,\"stored\":true}", w->stream);
-    return wk_ask(w->cfg, STREAM "/close", body, answer);
-}
-
 static int backup_to_folder(const struct watch *w, const char *name, json_t **answer)
 {
     const char *previous = w->o->previous ? w->o->previous : "";
@@ -248,27 +124,6 @@ static void backup_watch_stop(struct watch *w)
     (void)pthread_sigmask(SIG_UNBLOCK, &w->signals, NULL);
 }
 
-static int backup_run(struct watch *w, const char *name, json_t **answer)
-{
-    if (!backup_watch_start(w))
-        return 1;
-    const int rc = w->stream ? backup_to_output(w, answer) : backup_to_folder(w, name, answer);
-
-    backup_watch_stop(w);
-    return rc;
-}
-
-static int backup_open_stream(struct watch *w, bool with_files)
-{
-    char path[80];
-
-    (void)snprintf(path, sizeof(path), STREAM "?dedup=%d&files=%d", w->dedup, with_files);
-    const int rc = wk_ask(w->cfg, path, "{}", &w->opened);
-
-    w->stream = backup_number(w->opened, "stream_id");
-    return rc;
-}
-
 static void backup_tell_files(const json_t *answer)
 {
     const char *dir = json_string_value(json_object_get(answer, "files_dir"));
@@ -286,137 +141,191 @@ static void backup_tell_files(const json_t *answer)
                 backup_number(answer, "files_damaged"));
 }
 
-int wk_backup_command(const wkim_config *cfg, const struct wk_options *o)
-{
-    struct watch w = {.cfg = cfg, .dedup = o->dedup, .o = o};
-    json_t *answer = NULL;
-    const bool is_stream = strcmp(o->word, "-") == 0;
-
-    if (is_stream && (isatty(STDOUT_FILENO) || errno == EBADF)) {
-        fprintf(stderr, "backup: redirect standard output to a file or a pipe\n");
-        return 1;
-    }
-    int rc = is_stream ? backup_open_stream(&w, o->files_to != NULL) : 0;
-
-    if (rc == 0)
-        rc = backup_run(&w, o->word, &answer);
-    const char *dir = json_string_value(json_object_get(answer, "dir"));
-    const long long slots = backup_number(answer, "slots");
-    const long long all = backup_number(answer, "slot_count");
-
-    if (rc == 0)
-        fprintf(w.stream ? stderr : stdout,
-                "backup: %lld messages, %lld of %lld slots, %lld bytes%s%s\n",
-                backup_number(answer, "message_count"), slots, all, backup_number(answer, "bytes"),
-                dir ? ", in " : "", dir ? dir : "");
-    if (rc == 0 && slots < all) {
-        fprintf(stderr, "backup: incomplete: no node had the other slots\n");
-        rc = !o->partial;
-    }
-    if (rc == 0)
-        backup_tell_files(answer);
-    json_decref(w.opened);
-    json_decref(answer);
-    return rc < 0 ? 2 : rc;
-}
-
 /* The way of a wkim_backup_job to the node. */
 struct job {
     struct watch w;
-    struct fetching files;
     struct wk_asked chunk;
+    json_t *opened;
     bool is_unanswered;
 };
 
-static int backup_job_open(void *user, int dedup, const char **files_dir)
+static int backup_job_result(struct job *j, int asked)
+{
+    j->is_unanswered |= asked < 0;
+    return asked == 0 ? WKIM_OK : WKIM_EIO;
+}
+
+static int backup_job_open(void *user, const wkim_backup_options *how, const char **files_dir)
 {
     struct job *j = user;
+    const bool dedup = how->dedup || j->w.o->dedup;
+    char path[80];
 
-    j->w.dedup = dedup;
-    const int rc = backup_open_stream(&j->w, !j->w.o->no_files);
-    const char *folder = json_string_value(json_object_get(j->w.opened, "files_dir"));
+    (void)snprintf(path, sizeof(path), STREAM "?dedup=%d&files=%d", dedup, how->files);
+    const int rc = backup_job_result(j, wk_ask(j->w.cfg, path, "{}", &j->opened));
+    const char *folder = json_string_value(json_object_get(j->opened, "files_dir"));
 
+    j->w.stream = backup_number(j->opened, "stream_id");
+    j->chunk.seconds = dedup ? 0 : READ_S; /* A read may have to wait for a pass over all data. */
     *files_dir = folder && *folder ? folder : NULL;
-    j->is_unanswered = rc < 0;
-    return rc == 0 && backup_watch_start(&j->w) ? WKIM_OK : WKIM_EIO;
+    return rc == WKIM_OK && backup_watch_start(&j->w) ? WKIM_OK : WKIM_EIO;
+}
+
+/* Without a name, it reads the stream itself. */
+static int backup_job_fetch(void *user, const char *name, uint64_t offset, wkim_slice *bytes)
+{
+    struct job *j = user;
+    json_t *ask = json_pack("{sI sI ss*}", "stream_id", (json_int_t)j->w.stream, "offset",
+                            (json_int_t)offset, "name", name);
+    char *body = json_dumps(ask, 0);
+
+    free(j->chunk.text);
+    if (name) {
+        j->chunk.keeps = true;
+        j->chunk.seconds = READ_S;
+    }
+    const int rc = wk_ask_bytes(j->w.cfg, name ? STREAM "/files" : STREAM "/read",
+                                body ? body : "{}", &j->chunk);
+
+    *bytes = (wkim_slice){(const uint8_t *)j->chunk.text, j->chunk.n};
+    json_decref(ask);
+    free(body);
+    return backup_job_result(j, rc);
 }
 
 static int backup_job_read(void *user, uint64_t offset, wkim_slice *bytes)
 {
-    struct job *j = user;
-
-    free(j->chunk.text);
-    const int rc = backup_read(&j->w, offset, &j->chunk);
-
-    *bytes = (wkim_slice){(const uint8_t *)j->chunk.text, j->chunk.n};
-    j->is_unanswered = rc < 0;
-    return rc == 0 ? WKIM_OK : WKIM_EIO;
+    return backup_job_fetch(user, NULL, offset, bytes);
 }
 
-static int backup_job_fetch(void *user, const char *name, uint64_t offset, wkim_slice *bytes)
+static void backup_tell_made(FILE *to, const json_t *answer)
 {
-    return backup_fetch(&((struct job *)user)->files, name, offset, bytes);
+    const char *dir = json_string_value(json_object_get(answer, "dir"));
+
+    fprintf(to, "backup: %lld of %lld slots, %lld bytes%s%s\n", backup_number(answer, "slots"),
+            backup_number(answer, "slot_count"), backup_number(answer, "bytes"), dir ? ", in " : "",
+            dir ? dir : "");
 }
 
 static int backup_job_close(void *user, const char *error, const char *predecessor)
 {
     struct job *j = user;
+    const bool is_scheduled = j->w.o->command == WK_COMMAND_AUTO_BACKUP;
     json_t *ask = json_pack("{sI sb}", "stream_id", (json_int_t)j->w.stream, "stored", !error);
     json_t *answer = NULL;
 
-    /* A text that is no UTF-8 is left out. */
-    (void)json_object_set_new(ask, "error", json_string(error));
+    /* A text that is NULL, or no UTF-8, is left out. */
+    if (is_scheduled || j->w.o->files_to)
+        (void)json_object_set_new(ask, "error", json_string(error));
     (void)json_object_set_new(ask, "predecessor", json_string(predecessor));
     char *body = json_dumps(ask, 0);
     const int rc = wk_ask(j->w.cfg, STREAM "/close", body ? body : "{}", &answer);
 
     backup_watch_stop(&j->w);
+    if (rc == 0 && !error && !is_scheduled)
+        backup_tell_made(stderr, answer);
     backup_tell_files(answer);
     json_decref(answer);
     json_decref(ask);
     free(body);
-    return rc == 0 ? WKIM_OK : WKIM_EIO;
+    return backup_job_result(j, rc);
 }
 
 static void backup_job_say(void *user, int is_warning, const char *line)
 {
-    (void)user;
-    fprintf(is_warning ? stderr : stdout, "wkim-backup: %s\n", line);
+    const struct job *j = user;
+    const bool is_scheduled = j->w.o->command == WK_COMMAND_AUTO_BACKUP;
+
+    fprintf(is_scheduled && !is_warning ? stdout : stderr, "%s: %s\n",
+            is_scheduled ? "wkim-backup" : "backup", line);
     (void)fflush(stdout);
+}
+
+/* `job` has only the destination. */
+static int backup_job_run(const wkim_config *cfg, const struct wk_options *o, wkim_backup_job job)
+{
+    struct job j = {.w = {.cfg = cfg, .o = o}};
+    const wkim_backup_options plain = {.size = sizeof(plain)};
+    const char *unused;
+    int rc;
+
+    job.size = sizeof(job);
+    job.no_files = o->no_files;
+    job.reserve = (uint64_t)wkim_config_int(cfg, "storage.reserve");
+    job.open = backup_job_open;
+    job.read = backup_job_read;
+    job.fetch = backup_job_fetch;
+    job.close = backup_job_close;
+    job.say = backup_job_say;
+    job.user = &j;
+    if (o->failed) {
+        rc = backup_job_open(&j, &plain, &unused);
+        if (rc == WKIM_OK)
+            rc = backup_job_close(&j, o->failed, NULL);
+    } else if ((rc = wkim_backup_job_run(&job)) != WKIM_OK) {
+        backup_job_say(&j, true, wkim_last_error()->text);
+    }
+    free(j.chunk.text);
+    wk_ask_end(&j.chunk);
+    json_decref(j.opened);
+    return j.is_unanswered ? 2 : rc != WKIM_OK;
+}
+
+static int backup_to_output(const wkim_config *cfg, const struct wk_options *o)
+{
+    if (isatty(STDOUT_FILENO) || errno == EBADF) {
+        fprintf(stderr, "backup: redirect standard output to a file or a pipe\n");
+        return 1;
+    }
+    return backup_job_run(cfg, o, (wkim_backup_job){.fd = STDOUT_FILENO, .files_to = o->files_to,
+                                                    .previous = o->previous});
+}
+
+int wk_backup_command(const wkim_config *cfg, const struct wk_options *o)
+{
+    struct watch w = {.cfg = cfg, .o = o};
+    json_t *answer = NULL;
+
+    if (strcmp(o->word, "-") == 0)
+        return backup_to_output(cfg, o);
+    if (!backup_watch_start(&w))
+        return 1;
+    int rc = backup_to_folder(&w, o->word, &answer);
+
+    backup_watch_stop(&w);
+    if (rc == 0) {
+        backup_tell_made(stdout, answer);
+        printf("backup: %lld messages\n", backup_number(answer, "message_count"));
+    }
+    if (rc == 0 && backup_number(answer, "slots") < backup_number(answer, "slot_count")) {
+        fprintf(stderr, "backup: incomplete: no node had the other slots\n");
+        rc = !o->partial;
+    }
+    if (rc == 0)
+        backup_tell_files(answer);
+    json_decref(answer);
+    return rc < 0 ? 2 : rc;
+}
+
+static wkim_backup_job backup_archive(const struct wk_options *o)
+{
+    return (wkim_backup_job){.size = sizeof(wkim_backup_job), .dir = o->word, .keep = o->keep,
+                             .restic = o->restic ? o->restic_options : NULL};
 }
 
 int wk_auto_backup_command(const wkim_config *cfg, const struct wk_options *o)
 {
-    struct job j = {.w = {.cfg = cfg, .o = o}, .files = {&j.w, {.seconds = READ_S, .keeps = true}}};
-    const wkim_backup_job job = {
-        .size = sizeof(job), .dir = o->word, .restic = o->restic ? o->restic_options : NULL,
-        .keep = o->keep, .no_files = o->no_files,
-        .reserve = (uint64_t)wkim_config_int(cfg, "storage.reserve"), .open = backup_job_open,
-        .read = backup_job_read, .fetch = backup_job_fetch, .close = backup_job_close,
-        .say = backup_job_say, .user = &j};
-    const char *unused;
-    int rc;
-
     (void)umask(077);
-    if (!o->failed && (rc = wkim_backup_job_run(&job)) != WKIM_OK)
-        backup_job_say(NULL, true, wkim_last_error()->text);
-    if (o->failed && (rc = backup_job_open(&j, false, &unused)) == WKIM_OK)
-        rc = backup_job_close(&j, o->failed, NULL);
-    free(j.chunk.text);
-    free(j.files.chunk.text);
-    wk_ask_end(&j.files.chunk);
-    json_decref(j.w.opened);
-    return j.is_unanswered ? 2 : rc != WKIM_OK;
+    return backup_job_run(cfg, o, backup_archive(o));
 }
 
 int wk_newest_backup_command(const struct wk_options *o)
 {
-    const wkim_backup_job job = {.size = sizeof(job), .dir = o->word,
-                                 .restic = o->restic ? o->restic_options : NULL};
+    const wkim_backup_job job = backup_archive(o);
     char *name;
 
     if (wkim_backup_job_newest(&job, &name) != WKIM_OK) {
-        backup_job_say(NULL, true, wkim_last_error()->text);
+        fprintf(stderr, "wkim-backup: %s\n", wkim_last_error()->text);
         return 1;
     }
     printf("%s\n", name);

@@ -14,7 +14,7 @@ extern "C" {
  * error.  The program must ignore SIGPIPE. */
 typedef struct wkim_backup_job {
     size_t size;
-    const char *dir; /* each backup becomes its subfolder auto-<UTC time> */
+    const char *dir;           /* each backup becomes its subfolder auto-<UTC time> */
     const char *const *restic; /* the options of `restic backup`, which end with NULL */
     int64_t fd;
     const char *files_to, *previous; /* with fd, as in wkim_backup_copy_options; may be NULL */

@@ -42,7 +42,8 @@ int wk_archive_lock(struct wk_archive *a, int fd, const char *place)
     return WKIM_OK;
 }
 
-int wk_archive_fetch_files(struct wk_archive *a, const char *to, const char *previous, wkim_backup_files *out)
+int wk_archive_fetch_files(struct wk_archive *a, const char *to, const char *previous,
+                           wkim_backup_files *out)
 {
     const wkim_backup_copy_options how = { .fetch = a->job->fetch,
                                            .user = a->job->user,

@@ -1,5 +1,6 @@
 /* Where a job stores its backups: a folder, a restic repository, or a descriptor.  An archive
- * only stores, lists and marks them.  job.c has the order of the steps, and keep.c decides what stays. */
+ * only stores, lists and marks them.  job.c has the order of the steps, and keep.c decides what
+ * stays. */
 #ifndef WK_BACKUP_JOB_ARCHIVE_H
 #define WK_BACKUP_JOB_ARCHIVE_H
 #include <jansson.h>
@@ -65,7 +66,8 @@ struct wk_saved *wk_archive_add(struct wk_archive *a); /* A blank one; NULL afte
 /* Takes the lock on fd, and empties `scratch`. */
 int wk_archive_lock(struct wk_archive *a, int fd, const char *place);
 /* Fetches the attachments from the node into `to`, or without it into a subfolder of `scratch`. */
-int wk_archive_fetch_files(struct wk_archive *a, const char *to, const char *previous, wkim_backup_files *out);
+int wk_archive_fetch_files(struct wk_archive *a, const char *to, const char *previous,
+                           wkim_backup_files *out);
 void wk_archive_say(const struct wk_archive *a, bool is_warning, const char *format, ...)
     __attribute__((format(printf, 3, 4)));
 /* Whether a folder of attachments has this one intact.  Returns 1, 0 or an error.  a->files may be

@@ -240,7 +240,8 @@ static int folder_strike_files(struct wk_archive *a, const struct wk_saved *s, j
     void *next;
 
     folder_path(a, s->files, WK_BACKUP_FILES, files);
-    json_object_foreach_safe(wanted, next, id, bytes) {
+    json_object_foreach_safe(wanted, next, id, bytes)
+    {
         const int has = wk_archive_has_file(a, files, id, (uint64_t)json_integer_value(bytes));
 
         if (has < 0)
@@ -292,17 +293,25 @@ static void folder_free(struct wk_archive *a)
 
 struct wk_archive *wk_archive_in_folder(const wkim_backup_job *job, wkim_error *err)
 {
-    static const struct wk_archive_calls calls = {
-        .lock = folder_lock, .list = folder_list, .begin_messages = folder_begin_messages,
-        .end_messages = folder_end_messages, .save_files = folder_save_files, .publish = folder_publish, .name = folder_name,
-        .read_head = folder_read_head, .strike_files = folder_strike_files, .pin = folder_pin, .prune = folder_prune,
-        .free = folder_free
-    };
+    static const struct wk_archive_calls calls = { .lock = folder_lock,
+                                                   .list = folder_list,
+                                                   .begin_messages = folder_begin_messages,
+                                                   .end_messages = folder_end_messages,
+                                                   .save_files = folder_save_files,
+                                                   .publish = folder_publish,
+                                                   .name = folder_name,
+                                                   .read_head = folder_read_head,
+                                                   .strike_files = folder_strike_files,
+                                                   .pin = folder_pin,
+                                                   .prune = folder_prune,
+                                                   .free = folder_free };
     struct folder *f = wk_malloc(sizeof(*f));
 
     if (f)
-        *f = (struct folder){ .archive = { .calls = &calls, .job = job, .err = err, .place = job->dir },
-                              .lock = -1,
-                              .messages = -1 };
+        *f = (struct folder){
+            .archive = { .calls = &calls, .job = job, .err = err, .place = job->dir },
+            .lock = -1,
+            .messages = -1
+        };
     return (struct wk_archive *)f;
 }

@@ -1,4 +1,5 @@
-/* An archive that is only a descriptor, and a folder for the attachments.  It has no older backups. */
+/* An archive that is only a descriptor, and a folder for the attachments.  It has no older backups.
+ */
 #include "backup/job/archive.h"
 
 #include <errno.h>
@@ -18,7 +19,8 @@ static int output_begin_messages(struct wk_archive *a, int *fd)
     return WKIM_OK;
 }
 
-/* The messages are stored when they are on disk, or the reader of the pipe has taken all of them. */
+/* The messages are stored when they are on disk, or the reader of the pipe has taken all of them.
+ */
 static int output_end_messages(struct wk_archive *a)
 {
     struct pollfd out = { .fd = (int)a->job->fd };

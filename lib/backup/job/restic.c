@@ -432,15 +432,21 @@ static void restic_free(struct wk_archive *a)
 
 struct wk_archive *wk_archive_in_restic(const wkim_backup_job *job, wkim_error *err)
 {
-    static const struct wk_archive_calls calls = {
-        .lock = restic_lock, .list = restic_list, .begin_messages = restic_begin_messages,
-        .end_messages = restic_end_messages, .save_files = restic_save_files, .name = restic_name,
-        .read_head = restic_read_head, .strike_files = restic_strike_files, .pin = restic_pin,
-        .free = restic_free
-    };
+    static const struct wk_archive_calls calls = { .lock = restic_lock,
+                                                   .list = restic_list,
+                                                   .begin_messages = restic_begin_messages,
+                                                   .end_messages = restic_end_messages,
+                                                   .save_files = restic_save_files,
+                                                   .name = restic_name,
+                                                   .read_head = restic_read_head,
+                                                   .strike_files = restic_strike_files,
+                                                   .pin = restic_pin,
+                                                   .free = restic_free };
     struct restic *r = wk_malloc(sizeof(*r));
 
     if (r)
-        *r = (struct restic){ .archive = { .calls = &calls, .job = job, .err = err, .place = "restic" }, .lock = -1 };
+        *r = (struct restic){
+            .archive = { .calls = &calls, .job = job, .err = err, .place = "restic" }, .lock = -1
+        };
     return (struct wk_archive *)r;
 }

@@ -139,10 +139,9 @@ static void stream_closed(struct wk_http_call *c, const wkim_reply *reply)
     const uint32_t left_out = wkim_reply_backup_files(reply)->left_out;
 
     wk_respond(c->req, 200,
-               json_pack("{s:i, s:I, s:I, s:i, s:i, s:o*, s:o*}", "status", 200,
-                         "message_count", (json_int_t)made->messages, "bytes",
-                         (json_int_t)made->bytes, "slots", (int)made->slots, "slot_count",
-                         (int)made->slot_count, "files_dir",
+               json_pack("{s:i, s:I, s:I, s:i, s:i, s:o*, s:o*}", "status", 200, "message_count",
+                         (json_int_t)made->messages, "bytes", (json_int_t)made->bytes, "slots",
+                         (int)made->slots, "slot_count", (int)made->slot_count, "files_dir",
                          files && left_out ? wk_doc_text(wk_str(files)) : NULL, "bucket",
                          left_out == WKIM_LEFT_OUT_BUCKET ? json_true() : NULL));
 }

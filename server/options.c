@@ -98,7 +98,7 @@ static const struct {
     {"remove NODE", WK_COMMAND_REMOVE, "remove a drained node from the cluster"},
     {"discard NODE", WK_COMMAND_DISCARD, "remove a permanently lost node from the cluster"},
     {"proceed", WK_COMMAND_PROCEED,
-     "end the wait of an empty node or a second cluster; first says what is given up"},
+     "end a wait for lost data, or take over the attachments; first says what is given up"},
     {"recover NODE...", WK_COMMAND_RECOVER,
      "continue after a majority is lost for good; first says what can be lost"},
     {"lead SLOT NODE", WK_COMMAND_LEAD, "set the leader of a slot; node 0: automatic"},

@@ -273,7 +273,8 @@ enum wkim_cluster_change {
     WKIM_CLUSTER_REPLICAS = 8,
     /* Ends the wait of this node, which is empty or has founded a second cluster, and gives up the
      * data that it waits for.  Read `waits` in wkim_node_cluster first.  WKIM_EDENIED: it waits for
-     * nothing that can be given up. */
+     * nothing that can be given up.  On a node that serves and deletes no attachments, the cluster
+     * takes their folder or bucket, which another cluster then loses. */
     WKIM_CLUSTER_PROCEED = 9
 };
 WKIM_API int wkim_node_cluster_change(wkim_node *n, int what, uint32_t node, uint32_t slot,

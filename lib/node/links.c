@@ -8,6 +8,7 @@
 #include "config/doors.h"
 #include "control/control.h"
 #include "control/recovery.h"
+#include "im/owner.h"
 #include "im/restored.h"
 #include "members/repaired.h"
 #include "link/link.h"
@@ -550,10 +551,23 @@ void wk_node_links_metrics(struct wkim_node *n, struct wk_buf *out)
  * for the others' votes without end. */
 static int links_wanted(const struct wkim_node *n, bool *out, struct wkim_error *err)
 {
-    *out = wkim_config_list(n->cfg, "cluster.initNodes", 0, NULL) > 1 ||
-           wkim_config_list(n->cfg, "cluster.seed", 0, NULL) > 0 || wk_discovery_is_dynamic(n) ||
-           *wkim_config_get(n->cfg, "cluster.joinToken");
-    return *out ? WKIM_OK : wk_control_belonged(n->store, out, err);
+    const bool names_others = wkim_config_list(n->cfg, "cluster.initNodes", 0, NULL) > 1 ||
+                              wkim_config_list(n->cfg, "cluster.seed", 0, NULL) > 0 ||
+                              wk_discovery_is_dynamic(n);
+    const int rc = wk_control_belonged(n->store, out, err);
+    const bool is_restored_rehearsal =
+        rc == WKIM_OK && !*out && im_rehearsal_note(n->im, n->store, 0) == WKIM_OK &&
+        im_is_rehearsal(n->im);
+
+    /* They would be the original's nodes, whose verdict turns critical when it meets another. */
+    if (is_restored_rehearsal && names_others)
+        return wk_fail(err, WKIM_ECONFIG,
+                       "a rehearsal starts alone: remove cluster.initNodes, cluster.seed and "
+                       "cluster.discovery, which lead to the original's nodes");
+    if (!names_others && !*wkim_config_get(n->cfg, "cluster.joinToken"))
+        return rc;
+    *out = true;
+    return WKIM_OK;
 }
 
 int wk_node_links_new(struct wkim_node *n, struct wk_cluster_options *o, struct wkim_error *err)

@@ -182,6 +182,10 @@ class OwnerChecks(srv.Running):
         mark, requests = self.read_mark(), len(receiver.requests)
         online = self.another()
         offline = self.restored("--rehearsal")
+        offline.stop()
+        seeded = ["--set", f"cluster.seed=127.0.0.1:{self.original.ports['cluster']}", "--set", "cluster.joinToken=" + "a1" * 16]
+        self.assertIn("a rehearsal starts alone", command(offline, *seeded, code=78))
+        offline.start()
         for copy in offline, online:
             if copy is online:
                 self.write_mark(mark := re.sub(rb"lease \d+", b"lease 3600", mark))   # An empty cluster would take over too.

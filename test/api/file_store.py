@@ -72,7 +72,7 @@ def drafts(folder: pathlib.Path) -> list[pathlib.Path]:
 
 def stored(folder: pathlib.Path) -> set[str]:
     """The names below the uploaders' folders."""
-    return {str(path.relative_to(folder)) for path in folder.glob("*/*/*")}
+    return {str(path.relative_to(folder)) for path in folder.glob("*/*/*") if path.parts[-3] != "meta"}
 
 
 def troubles(server: Any) -> dict[str, str]:

@@ -11,6 +11,7 @@ import three
 from three import srv
 
 # isort: split
+from file_owner import UPLOAD, await_trouble, command, with_short_lease
 from file_store import Owner, begin_put, drafts, fetch, in_folder, put, response_on, start, stored, troubles
 from updates import ROOM, User
 from visibility import erase
@@ -67,6 +68,30 @@ class Files(three.Running, unittest.TestCase):
         self.assertEqual(put({**dying, "url": at(third, dying["url"])}, b"xy").status, 412)
         erase(second, "ann")
         self.assertEqual((stored(self.folder), troubles(first)), (set(), {}))
+
+    def test_a_replaced_node_begins_no_folder_on_an_empty_mount_point(self) -> None:
+        first, _, third = self.nodes
+        self.ann.store(b"ab")
+        third.stop()
+        shutil.rmtree(third.root / "data/data")
+        (self.dir / "mount").mkdir()
+        self.restart(third, self.dir / "mount")
+        await_trouble(first, "attachments_missing")
+        self.assertEqual((Owner(third, "cleo").call("/file/upload", UPLOAD)[0], list((self.dir / "mount").iterdir())), (503, []))
+        self.ann.store(b"the others go on")
+
+    def test_a_recovered_cluster_watches_before_it_deletes(self) -> None:
+        first, *lost = self.nodes
+        file = self.ann.store(b"ab")
+        for node in lost:
+            node.kill()
+        srv.eventually(lambda: command(first, "recover", 1002, 1003, "--yes"), 60)
+        await_trouble(first, "attachments_waiting")
+        self.assertEqual(first.post("/file/delete", {"file_id": file})[0], 200)
+        self.assertIn(file, stored(self.folder))
+        (self.dir / "mark").write_bytes(with_short_lease((self.folder / "meta/owner").read_bytes()))
+        (self.dir / "mark").replace(self.folder / "meta/owner")
+        srv.wait_for(lambda: not stored(self.folder) and not troubles(first), 60)
 
     def test_nodes_with_different_folders_refuse_uploads(self) -> None:
         first, _, third = self.nodes

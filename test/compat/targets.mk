@@ -1,5 +1,5 @@
 COMPAT_TESTS := test_rolling test_configurations test_floor_builds test_given_up test_programs test_data test_bindings test_consumers \
-  test_names test_full_folder test_adapter test_conversion test_examples file_model.InFolder
+  test_names test_full_folder test_adapter test_conversion test_examples test_owner file_model.InFolder
 
 .PHONY: file-systems compat compat-planted compat-builds
 compat-builds: deps

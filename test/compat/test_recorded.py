@@ -45,7 +45,7 @@ import client_api
 import pushed
 from disks import MIB, Disk
 from feed import Sink
-from file_store import fetch, troubles
+from file_store import fetch, troubles, troubles
 from programs import Postgres
 from receiver import Receiver
 from test_erased_streams import Answer
@@ -169,6 +169,18 @@ class Recorded(Recording):
         self.assertEqual([message["message_idstr"] for message in self.hook.messages()], [self.facts["unannounced"]])
         self.assertLessEqual({body["message_idstr"] for _, body in self.hook.all("msg.offline")}, {self.facts["unannounced"]})
         self.assertEqual(self.hook.entries(), [])
+
+    @needs(has_files)
+    def test_the_folder_gets_its_owner(self) -> None:
+        node = self.killed().start(60)
+        folder = node.root / "data/files"
+        self.assertEqual(({name for name in self.facts["files"] if not (folder / name).exists()}, troubles(node)), (set(), {}))
+        mark = srv.wait_for(lambda: (folder / "meta/owner").exists() and (folder / "meta/owner").read_text())
+        command(NEW, node, "upgrade")
+        srv.wait_for(lambda: "level 9" in (folder / "meta/owner").read_text())
+        self.assertEqual(((folder / "meta/owner").read_text().split()[:4], troubles(node)), (mark.split()[:4], {}))
+        await_webhooks(node)
+        self.assert_whole(node)
 
     def test_the_killed_node_in_an_embedded_node(self) -> None:
         node = self.killed()

@@ -438,8 +438,13 @@ static void owner_log(const struct wk_file_owner *o, enum wk_claim_state state)
         [WK_CLAIM_COPY] = "copy",           [WK_CLAIM_REHEARSAL] = "rehearsal"
     };
 
-    wk_log(&o->node->log, state == WK_CLAIM_OWNER ? WK_LOG_INFO : WK_LOG_WARN, "node",
-           "files_owner", "state=%s", names[state]);
+    if (state == WK_CLAIM_OWNER)
+        wk_log(&o->node->log, WK_LOG_INFO, "node", "files_owner", "state=%s", names[state]);
+    else if (state != WK_CLAIM_UNKNOWN)
+        wk_log(&o->node->log, WK_LOG_WARN, "node", "files_owner", "state=%s text=\"%s\"",
+               names[state],
+               "no attachments are deleted: see "
+               "docs/features/attachments.md#one-cluster-owns-the-files");
 }
 
 /* After a failure, the state of the last look stays, but nobody gets a confirmation. */

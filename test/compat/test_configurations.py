@@ -123,7 +123,7 @@ class Configurations(Clusters):
         for node in cluster.nodes:
             status, answer = node.post("/message/send", {"login_uid": people[0], "from_uid": people[0], "channel_id": people[2],
                                                          "channel_type": 1, "payload": "aGk="})
-            self.assertEqual((status, answer["reason"]), (403, 13))
+            self.assertEqual((status, answer["reason"]), (400, 13))
 
     def check_old_ways(self, node: srv.Server, uid: str) -> None:
         """One use of each door, and what only WuKongIM's values allow: other channel types, and system notices of clients."""

@@ -175,7 +175,7 @@ class ShopTab extends ElementTab {
   }
 
   hasBadge(count) {
-    return this.page.locator(count ? `wkim-unread[count="${count}"]` : 'wkim-unread').waitFor({ state: count ? 'visible' : 'hidden' });
+    return this.page.locator(`wkim-unread[count="${count}"]`).waitFor({ state: count ? 'visible' : 'attached' });
   }
 }
 
@@ -225,6 +225,7 @@ async function marketplace(open) {
     assert.equal(refusal.message(), 'Only the seller can do that');
     await ben.press('Mark as shipped');
     await Promise.all([anna, ben].map((tab) => tab.sees('.message', 'The order is on its way.')));
+    await Promise.all([anna, ben].map((tab) => tab.hasBadge(0)));
     await Promise.all([anna.shoot('marketplace-buyer'), ben.shoot('marketplace-seller')]);
 
     await ben.submit('#sign-out');

@@ -21,6 +21,7 @@ PAGES = [
     "start/go-live",
     "start/tutorial",
     "start/development",
+    "guides/marketplace",
     "guides/community",
     "guides/live-stream",
     "guides/assistant",

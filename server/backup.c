@@ -382,6 +382,13 @@ static void backup_tell_restored(const char *command, const wkim_backup_files *f
         fprintf(stderr, "  %s\n", l->missing[i]);
 }
 
+static void backup_show_note(void *user, const char *text)
+{
+    (void)user;
+    printf("restore: %s\n", text);
+    (void)fflush(stdout);
+}
+
 static uint64_t backup_skip_seq(const char *digits)
 {
     if (!digits)
@@ -402,6 +409,7 @@ int wk_restore_command(const wkim_config *cfg, const struct wk_options *o, const
     const wkim_restore_options how = {.size = sizeof(how), .dir = piped ? NULL : dir,
                                       .fd = STDIN_FILENO, .data_dir = data_dir, .node = node,
                                       .skip_seq = backup_skip_seq(o->skip_seq),
+                                      .note = backup_show_note,
                                       .progress = backup_show_loading, .user = &l, .config = cfg,
                                       .files_from = o->files_from, .files = &files,
                                       .missing = backup_note_missing, .no_files = o->no_files,
@@ -443,8 +451,6 @@ int wk_restore_command(const wkim_config *cfg, const struct wk_options *o, const
         printf("restore: every channel continues %s sequence numbers later\n", o->skip_seq);
     else if (data_dir || node)
         printf("restore: every channel continues at least 1000000 sequence numbers later\n");
-    if (data_dir || node)
-        printf("restore: users who were erased after the backup are back:\n  " WK_ERASE_AGAIN "\n");
     return files.damaged && !data_dir && !node ? EXIT_DAMAGED_FILES : 0;
 }
 

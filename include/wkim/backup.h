@@ -199,8 +199,14 @@ typedef struct wkim_restore_options {
      * have reached.  A folder that another cluster has filled gets no attachments. */
     int32_t rehearsal;
     int32_t reserved2;
+    /* Called with sentences for the operator about what is newer than the backup; may be NULL. */
+    void (*note)(void *user, const char *text);
 } wkim_restore_options;
-/* Restores into a data directory as wkim_backup_load does, or into a running cluster.  Until that
+/* Every restore repeats the erasures that are newer than the backup, before anybody is served.  It
+ * finds them in the old data directory, if that was moved aside as DATA_DIR.anything, in the audit
+ * log, and in later backups beside `dir` or in backup.dir.
+ *
+ * Restores into a data directory as wkim_backup_load does, or into a running cluster.  Until that
  * is whole, its calls fail with WKIM_EAGAIN; repeat an interrupted restore through any node.
  *   WKIM_EEXIST     the cluster has data
  *   WKIM_ECONFIG    it has another slot count

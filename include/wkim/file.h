@@ -119,7 +119,7 @@ WKIM_API int wkim_file_list(wkim_node *n, wkim_slice login_uid, wkim_slice chann
 WKIM_API int wkim_file_get(wkim_node *n, wkim_slice file_id, wkim_queue *q, uint64_t tag);
 /* Ends the file, whatever carries it, and has its bytes deleted at once, also without
  * files.deleteAfter.  The answer comes when that decision is stored, and wkim_file_get shows the
- * progress.  Answers WKIM_ENOTFOUND if the file has no record, unless a restore may have lost it. */
+ * progress.  Answers WKIM_ENOTFOUND if the file has no record, unless a restore has lost it. */
 WKIM_API int wkim_file_delete(wkim_node *n, wkim_slice file_id, wkim_queue *q, uint64_t tag);
 
 /* These two are for a node in this process that has files.dir, and need no client API.  They block

@@ -9,6 +9,7 @@
 #include <sys/stat.h>
 #include <unistd.h>
 #include "backup/file.h"
+#include "backup/later.h"
 #include "backup/restore_files.h"
 #include "base/cursor.h"
 #include "base/folder.h"
@@ -17,6 +18,7 @@
 #include "cluster/cluster.h"
 #include "config/first_start.h"
 #include "im/directory.h"
+#include "store/backend.h"
 #include "im/owner.h"
 
 #define MARKER "RESTORING" /* a file in the data directory, until all is on disk */
@@ -44,6 +46,7 @@ struct restore {
     bool chooses_skip;
     struct im_restore_state state; /* the backup's index_offset and skip */
     struct wk_restore_files files;
+    struct wk_later later;
     bool written[WK_SLOT_COUNT_MAX];
 };
 
@@ -129,6 +132,8 @@ static uint64_t restore_total_skip(const struct restore *r)
     const uint64_t now_ms = wk_wall_ms(), made_ms = r->newest.unix_ms;
     uint64_t total = r->state.skip + r->skip_seq;
 
+    if (r->chooses_skip && r->later.skip > r->state.skip)
+        total = r->later.skip + r->skip_seq;
     if (r->chooses_skip && now_ms > made_ms)
         total += restore_square_root((now_ms - made_ms) * SKIP_SQUARED_PER_MS);
     return total < IM_SKIP_MAX ? total : IM_SKIP_MAX;
@@ -175,6 +180,8 @@ static int restore_rows(struct restore *r)
         rc = wk_restore_files_compare(&r->files, nothing.column, rows, r->err);
     if (rc != WKIM_OK || !restore_takes(r, slot))
         return rc;
+    if (r->later.o && wk_later_see(&r->later, &r->newest, slot, nothing.column, rows) != WKIM_OK)
+        return wk_fail(r->err, WKIM_ENOMEM, "no memory to restore a backup");
     rc = r->sinks ? r->sink->rows(r->sink->user, slot, nothing.column, rows)
                   : wk_part_write(r->txn, slot, &nothing, wk_slice(NULL, 0), rows);
     if (rc == WKIM_EPROTO)
@@ -324,6 +331,37 @@ int wk_backup_unpack(const char *dir, struct wk_store *into, wkim_backup *out, w
     return rc;
 }
 
+/* ---- what is newer than the backup ----------------------------------------------------------- */
+
+static int restore_put(void *user, uint32_t slot, uint8_t table, wkim_slice key, wkim_slice value)
+{
+    const struct restore *r = user;
+    struct wk_buf rows = WK_BUF_INIT;
+
+    if (r->txn) {
+        wk_row_put(r->txn, slot, table, key, value);
+        return WKIM_OK;
+    }
+    wk_later_put_row(&rows, table, key, value);
+    const int rc = rows.oom ? wk_fail(r->err, WKIM_ENOMEM, "no memory to restore a backup")
+                            : r->sink->add(r->sink->user, slot, WK_COLUMN_QUEUES,
+                                           wk_buf_slice(&rows));
+
+    wk_buf_fini(&rows);
+    return rc;
+}
+
+/* After the backup's last row, this completes the rows and r->state. */
+static int restore_catch_up(struct restore *r)
+{
+    const int rc = wk_later_apply(&r->later, &r->newest, r->err);
+
+    r->state.skip = restore_total_skip(r);
+    if (r->later.erasures)
+        r->state.phase = IM_RESTORE_WHOLE;
+    return rc;
+}
+
 /* ---- the data directory ---------------------------------------------------------------------- */
 
 /* A new content epoch tells clients and feed consumers that their copies may be ahead of ours. */
@@ -355,7 +393,8 @@ static int restore_store(struct restore *r, const char *path)
         rc = wk_txn_new(&r->txn, store);
     if (rc == WKIM_OK)
         rc = restore_pass(r);
-    r->state.skip = restore_total_skip(r);
+    if (rc == WKIM_OK)
+        rc = restore_catch_up(r);
     r->state.backup = wk_backup_head_id(&r->newest);
     if (r->newest.level < WK_LEVEL_FLOOR)
         r->newest.level = WK_LEVEL_FLOOR;
@@ -519,7 +558,8 @@ static int restore_into_sink(struct restore *r)
         rc = restore_pass(r);
     if (rc == WKIM_OK) /* while the cluster is closed */
         rc = wk_restore_files_copy(&r->files, r->err);
-    r->state.skip = restore_total_skip(r);
+    if (rc == WKIM_OK)
+        rc = restore_catch_up(r);
     return rc == WKIM_OK ? r->sink->end(r->sink->user, &r->newest, &r->state) : rc;
 }
 
@@ -546,6 +586,7 @@ int wk_backup_read(const wkim_restore_options *o, const struct wk_backup_sink *s
     r->progress = o->progress;
     r->user = o->user;
     r->sink = sink;
+    r->later = (struct wk_later){ .o = o, .put = restore_put, .user = r };
     r->is_rehearsal = o->rehearsal;
     r->chooses_skip = !o->skip_seq && (data_dir || sink);
     if (o->skip_seq != WKIM_SKIP_SEQ_NONE)
@@ -566,6 +607,7 @@ int wk_backup_read(const wkim_restore_options *o, const struct wk_backup_sink *s
     if (dir && r->fd >= 0)
         close(r->fd);
     found = restore_found(r);
+    wk_later_fini(&r->later);
     wk_free(r);
     return (int)wk_error_end(rc == WKIM_OK && out ? WK_SIZED_OUT(out, &found, "wkim_backup") : rc);
 }

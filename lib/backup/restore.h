@@ -10,7 +10,10 @@ struct wk_backup_sink {
     int (*begin)(void *user, const struct wk_backup_head *head);
     /* The same backup gives the same calls in the same order. */
     int (*rows)(void *user, uint32_t slot, uint8_t column, wkim_slice rows);
-    /* All is read and verified.  `s` has the backup's index_offset, and the new skip. */
+    /* Rows that are not the backup's, after its last. */
+    int (*add)(void *user, uint32_t slot, uint8_t column, wkim_slice rows);
+    /* All is read and verified.  `s` has the backup's index_offset and the new skip.  It is
+     * im_restore_is_erasing if erasures wait. */
     int (*end)(void *user, const struct wk_backup_head *head, const struct im_restore_state *s);
     void *user;
 };

@@ -79,6 +79,12 @@ enum im_file_state {
     X(varint, newest_seq) X(varint, carried_until_ms) X(varint, last_seq) X(varint, last_version)
 IM_REQUEST(im_file, IM_FILE_FIELDS)
 
+/* A slot's files.  `changes` grows with every change of a record, so the queues need no scan
+ * while it stays. */
+#define IM_FILE_TOTALS_FIELDS(X)                                                                   \
+    X(u8, format) X(varint, files) X(varint, bytes) X(varint, deleting) X(varint, changes)
+IM_REQUEST(im_file_totals, IM_FILE_TOTALS_FIELDS)
+
 /* A stray is a file whose record a restore has lost.  Its id does not tell its channel, so from
  * this feature level it has a record with an empty key, in the last slot.  That record only counts
  * the file, and lets it be deleted. */

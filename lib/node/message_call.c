@@ -1,5 +1,5 @@
-#include "node/file_ids.h"
 #include "node/message_call.h"
+#include "node/file_ids.h"
 #include <stdio.h>
 #include "base/hash.h"
 #include "base/hex.h"
@@ -146,7 +146,7 @@ static int message_check_send(const wkim_send *s, struct wkim_node *n)
     if (list && !(s->flags & WKIM_FLAG_SYNC_ONCE))
         return wk_refuse(WKIM_EINVAL, "subscribers: only commands (WKIM_FLAG_SYNC_ONCE) have them");
     if (s->n_file_ids && s->flags & (WKIM_FLAG_SYNC_ONCE | WKIM_FLAG_NO_PERSIST))
-        return wk_refuse(WKIM_EINVAL, "file_ids: a command or an unstored message carries no files");
+        return wk_refuse(WKIM_EINVAL, "file_ids: commands and unstored messages carry none");
     if (s->message_id < 0)
         return wk_refuse(WKIM_EINVAL, "message_id is %lld, not one of wkim_message_id_make",
                          (long long)s->message_id);

@@ -598,7 +598,7 @@ static int node_is_settled(const wkim_node *n)
     const int seeds = wk_node_links_seeds(n);
 
     return atomic_load(&n->closing) || wk_node_links_want_restart(n) || seeds == WKIM_EDENIED ||
-           (seeds == WKIM_OK && wkim_node_ready(n));
+           (seeds == WKIM_OK && wkim_node_ready(n) && !wk_eraser_is_awaited(n));
 }
 
 int wkim_node_wait_ready(wkim_node *n, int timeout_ms)

@@ -11,6 +11,7 @@
 #define COMMAND_BYTES (256u << 10) /* and one row */
 #define CHECKPOINT_BYTES (64u << 20)
 #define NEWS_MS 3000 /* for nodes that do not answer */
+#define ERASURES_LOOK_MS 100
 
 struct run {
     struct wk_restore_window window;
@@ -63,17 +64,40 @@ static int restore_enter(struct run *r, enum im_restore_phase phase)
     return restore_set(r, 1, r->slot_count);
 }
 
-static int restore_open(struct run *r)
+static int restore_open_slots(struct run *r)
 {
-    struct im_restore_status status;
-
     r->state.phase = IM_RESTORE_OPEN;
     r->state.serial++;
     (void)restore_set(r, 1, r->slot_count);
     const int rc = restore_set(r, 0, 1);
-    const uint64_t until_ms = wk_now_ms() + NEWS_MS;
 
     r->closed = rc != WKIM_OK;
+    return rc;
+}
+
+/* The cluster opens by itself, also if this run ends before. */
+static int restore_await_erasures(struct run *r)
+{
+    struct im_restore_status status;
+    int rc = WKIM_OK;
+
+    r->closed = false;
+    while (rc == WKIM_OK && im_restore_is_erasing(&r->state)) {
+        nanosleep(&(struct timespec){ 0, ERASURES_LOOK_MS * 1000000L }, NULL);
+        rc = restore_status(r, 0, &status);
+        if (rc == WKIM_OK)
+            rc = im_restore_state_decode(&r->state, status.state);
+    }
+    return rc;
+}
+
+static int restore_open(struct run *r)
+{
+    struct im_restore_status status;
+    const int rc =
+        im_restore_is_erasing(&r->state) ? restore_await_erasures(r) : restore_open_slots(r);
+    const uint64_t until_ms = wk_now_ms() + NEWS_MS;
+
     while (restore_status(r, 0, &status) == WKIM_OK && status.untold && wk_now_ms() < until_ms)
         nanosleep(&(struct timespec){ 0, 20000000 }, NULL);
     return rc;
@@ -272,6 +296,13 @@ static int restore_rows(void *user, uint32_t slot, uint8_t column, wkim_slice ro
     return r->unsaved_bytes < CHECKPOINT_BYTES ? WKIM_OK : restore_checkpoint(r);
 }
 
+static int restore_add(void *user, uint32_t slot, uint8_t column, wkim_slice rows)
+{
+    struct run *r = user;
+
+    return r->finishes ? WKIM_OK : restore_send_frame(r, slot, column, rows);
+}
+
 static int restore_end(void *user, const struct wk_backup_head *head,
                        const struct im_restore_state *s)
 {
@@ -299,15 +330,19 @@ static int restore_end(void *user, const struct wk_backup_head *head,
     }
     r->state.index_offset = s->index_offset + index;
     r->state.skip = s->skip;
+    if (im_restore_is_erasing(s) && wkim_node_level(r->window.node) >= IM_RESTORE_ERASES_LEVEL)
+        r->state.owner = 0;
     const int rc = restore_enter(r, IM_RESTORE_WHOLE);
     return rc == WKIM_OK ? restore_open(r) : rc;
 }
 
 static int restore_online(const wkim_restore_options *o, wkim_backup *out)
 {
-    struct run r = { .window.node = o->node, .is_rehearsal = o->rehearsal, .names_skip = o->skip_seq != 0 };
-    const struct wk_backup_sink sink = { restore_check, restore_begin, restore_rows, restore_end,
-                                         &r };
+    struct run r = { .window.node = o->node,
+                     .is_rehearsal = o->rehearsal,
+                     .names_skip = o->skip_seq != 0 };
+    const struct wk_backup_sink sink = { restore_check, restore_begin, restore_rows,
+                                         restore_add,   restore_end,   &r };
     int rc = wkim_queue_new(&r.window.queue);
 
     if (rc == WKIM_OK)

@@ -240,7 +240,7 @@ static uint64_t links_written_ms(const struct wk_record *r)
 }
 
 /* Retention and the leader's timers come a moment after the last message has left the history.  A
- * message that has expired only by a doubtful time may come back, and then r must carry its file. */
+ * message that has expired only by a doubtful time may come back, so r must carry its file. */
 static bool links_have_left(const struct im_file *f, const struct im_channel *ch,
                             const struct wk_record *r)
 {

@@ -31,11 +31,6 @@
 #define IM_FILE_CARRIER_FIELDS(X) X(u8, format) X(varint, expires_ms)
 IM_REQUEST(im_file_carrier, IM_FILE_CARRIER_FIELDS)
 
-/* `changes` grows with every change of a record, so the queues need no scan while it stays. */
-#define IM_FILE_TOTALS_FIELDS(X)                                                                   \
-    X(u8, format) X(varint, files) X(varint, bytes) X(varint, deleting) X(varint, changes)
-IM_REQUEST(im_file_totals, IM_FILE_TOTALS_FIELDS)
-
 /* Stored. */
 enum im_file_queue {
     IM_FILE_QUEUE_TIMERS = 1, /* A week is over, a message expires, or an end has no time yet. */

@@ -305,6 +305,11 @@ static int file_upload(wkim_node *n, const struct uploading *how, wkim_queue *q,
     memcpy(id + IM_FILE_CHANNEL_AT, s.channel, IM_FILE_PART);
     id[IM_FILE_RANDOM_AT - 1] = '/';
     wk_hex_lower(id + IM_FILE_RANDOM_AT, random, sizeof(random));
+    if (!how->is_avatar) {
+        const wkim_slice mark = WK_LIT(IM_FILE_RECORDED);
+
+        memcpy(id + sizeof(id) - mark.n, mark.p, mark.n);
+    }
     const uint64_t now_ms = wk_clock_wall_ms(n->clock);
     const uint64_t url_ms = (uint64_t)wkim_config_int(n->cfg, "files.linkExpire");
     const struct im_file_add add = {

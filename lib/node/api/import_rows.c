@@ -273,9 +273,12 @@ static int import_message(struct importing *i, const struct wk_item *item)
                            .payload = item->payload };
     const bool expired = im_expired(NULL, &r, i->now_ms);
 
+    /* Failing here would leave a node that neither starts nor can be upgraded. */
     if (r.file_ids.n && i->node && wkim_node_level(i->node) < WK_LEVEL_9) {
-        const int rc = import_drop_file_ids(i, item);
+        int rc = import_leave_out(i, item, "only its file_ids: they need `wkim-server upgrade`");
 
+        if (rc == WKIM_OK)
+            rc = import_drop_file_ids(i, item);
         if (rc != WKIM_OK)
             return rc;
         r.file_ids.n = 0;

@@ -36,12 +36,11 @@ int import_note_files(struct importing *i, const struct wk_item *message)
     return rc;
 }
 
-/* Failing here would leave a node that neither starts nor can be upgraded. */
 int import_drop_file_ids(struct importing *i, const struct wk_item *message)
 {
     uint8_t bytes[IM_FILE_ID_BYTES] = { 0 };
     const wkim_slice id = wk_slice(bytes, sizeof(bytes));
-    int rc = import_leave_out(i, message, "only its file_ids: they need `wkim-server upgrade`");
+    int rc = WKIM_OK;
 
     for (wkim_slice text = message->file_ids; rc == WKIM_OK && im_file_id_next(&text, bytes);)
         rc = import_seen_put(&i->shared, shared_key(id, UNLISTED), 1);

@@ -93,7 +93,7 @@ class Backups(three.Running):
         self.shell(node, save)
         held = node.root / "bin" / reader
         held.parent.mkdir()
-        held.write_text(f'#!/bin/sh\nuntil [ -e go ]; do sleep 0.1; done\nPATH=${{PATH#*:}} exec {reader} "$@"\n')
+        held.write_text(f'#!/bin/sh\nuntil [ -e go ] || [ "$1" = snapshots ]; do sleep 0.1; done\nPATH=${{PATH#*:}} exec {reader} "$@"\n')
         held.chmod(0o755)
         with subprocess.Popen(["bash", "-c", save], cwd=node.root, start_new_session=True,
                               env={**self.environment, "PATH": f"{held.parent}:{self.environment['PATH']}"}) as second:

@@ -126,7 +126,9 @@ class Restic(Backups, unittest.TestCase):
         self.assertIn(file, self.shell(node, f"restic ls {files['id']}"))
         self.assertIn(f"before that is {last['short_id']}", self.shell(node, "wkim-backup --newest --restic", 1))
         srv.wait_for(lambda: last["short_id"] in json.dumps(node.call("GET", "/cluster/health")[1]))
-        self.shell(node, f"restic dump {last['id']} wkim | wk restore - --online --no-files; {nightly}")
+        node.stop()
+        self.shell(node, f"rm -r data/data; restic dump {last['id']} wkim | wk restore - --no-files")
+        self.shell(node.start(), "wkim-backup --restic --no-files -c wk.json")
         self.assertEqual(json.loads(self.shell(node, "restic snapshots --json --tag wkim-predecessor")), [])
 
     def test_a_killed_job_leaves_no_snapshot(self) -> None:

@@ -79,6 +79,7 @@ class Shop:
         self.theirs(2).ok("/message/update", **edit(self.last[2], "edited"))
         self.theirs(3).ok("/message/revoke", message_id=self.last[3])
         self.theirs(4).ok("/message/delete", message_seqs=[1])
+        self.unread[3] -= 1
         self.unread[4] -= 1
         self.read(5)
         self.mute(6)

@@ -51,7 +51,7 @@ class CatchingUp(srv.Running, unittest.TestCase):
         # The change, the unread count (None: nothing is left to show), and what the cursor reports.
         table = {
             "edit": (lambda ben, ids: ben.ok("/message/update", **edit(ids[0], "new")), 3, ["changed 1"]),
-            "recall": (lambda ben, ids: ben.ok("/message/revoke", message_id=ids[2]), 3, ["changed 3"]),
+            "recall": (lambda ben, ids: ben.ok("/message/revoke", message_id=ids[2]), 2, ["changed 3"]),
             "delete": (lambda ben, _: ben.ok("/message/delete", message_seqs=[1, 3]), 1, ["deleted 1", "deleted 3"]),
             "trim": (lambda ben, _: ben.ok("/messages/retention", through_seq=2), 1, ["through 2"]),
             "erase": (lambda *_: self.erase("erase"), None, ["deleted 1", "deleted 2", "deleted 3"]),

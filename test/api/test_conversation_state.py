@@ -194,11 +194,11 @@ class Cached(srv.Running, unittest.TestCase):
         ids = [self.loud() for _ in range(6)]
         for path, body, total in [
             ("/message/update", edit(ids[5], "edited"), 6),
-            ("/message/revoke", {"message_id": ids[4]}, 6),
-            ("/message/delete", {"message_seqs": [3]}, 5),
-            ("/messages/retention", {"through_seq": 1}, 4),
-            (READ, {"uid": "bob", "message_seq": 4}, 2),
-            ("/conversations/setUnread", {"uid": "bob", "unread": 4}, 4),
+            ("/message/revoke", {"message_id": ids[4]}, 5),
+            ("/message/delete", {"message_seqs": [3]}, 4),
+            ("/messages/retention", {"through_seq": 1}, 3),
+            (READ, {"uid": "bob", "message_seq": 4}, 1),
+            ("/conversations/setUnread", {"uid": "bob", "unread": 3}, 3),
             ("/channel/info", {"disband": 1}, 0),
         ]:
             since = now_ms()

@@ -26,7 +26,7 @@ const CHANGES = {
   recall: {
     kind: 'RECALLED', routes: ['API /message/revoke', 'CLIENT /message/revoke', 'MANAGER /manager/v1/message/recall'],
     act: (s) => s.post(s.last),
-    timeline: 'a b recalled', list: 'recalled 3', viewer: 'a b recalled', main: 'a b[1] >recalled', thread: 'recalled', pins: '',
+    timeline: 'a b recalled', list: 'recalled 2', viewer: 'a b recalled', main: 'a b[1] >recalled', thread: 'recalled', pins: '',
   },
   reaction: {
     kind: 'REACTION', routes: ['API /message/reaction', 'CLIENT /message/reaction'],
@@ -119,7 +119,7 @@ const CHANGES = {
   'a recalled root': {
     kind: 'RECALLED', routes: ['API /message/revoke'],
     act: (s) => s.post(s.root),
-    timeline: 'a recalled c', list: 'c 3', viewer: 'a recalled c', main: 'a recalled[1] >c', thread: 'c', pins: 'c',
+    timeline: 'a recalled c', list: 'c 2', viewer: 'a recalled c', main: 'a recalled[1] >c', thread: 'c', pins: 'c',
   },
   'a deleted root': {
     kind: 'DELETED', routes: ['API /message/delete'],

@@ -180,6 +180,7 @@ def recall_as_admin(w):
     w.change("/message/revoke", {**c.address(uid), "message_id": message.id, "enforce": True}, allowed)
     if allowed:
         message.version, message.recalled, message.reactions = message.version + 1, True, set()
+        message.counts = w.conversation["countQuiet"]
 
 
 @view

@@ -4,7 +4,7 @@
 # A room includes only rooms listed here for it (all of a lower layer) and its own headers.
 ROOMS := base quota crypto raft wal shard peer proto store members bundle foreign loop session cluster backup backup/job control link config \
 	im im/channel im/owner im/records im/user im/conversation im/command im/deliver im/message im/event im/history im/holder im/feed im/update im/group im/import im/search im/push im/erasure im/people im/view im/remind im/machine \
-	hook node node/conn node/api node/files node/health node/offline net listen sim sim/api \
+	hook node node/conn node/api node/files node/health node/settings node/offline net listen sim sim/api \
 	jwt config/load outbound remote registry plugin fulltext http http/api http/auth http/client http/health http/manager http/metrics http/transfer service
 # Only wkim_service and wkim_config_load need these.  libwkim-node lacks them.
 SERVICE_ROOMS := jwt config/load outbound remote registry plugin fulltext http service

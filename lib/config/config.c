@@ -15,6 +15,15 @@
 #define I WK_CONFIG_INERT
 #define Q WK_CONFIG_QUIET
 #define C WK_CONFIG_CAPPED
+#define E WK_CONFIG_EQUAL
+#define D WK_CONFIG_EQUAL_DATA
+#define O WK_CONFIG_OWN_RULE
+#define L WK_CONFIG_LOCAL
+#define X(name, kind, def, min, max, flags, extra, text)                                           \
+    _Static_assert(__builtin_popcount((flags) & (E | D | O | L | I)) == 1,                         \
+                   name " needs one mark that says whether all nodes need the same value");
+#include "config/config.def"
+#undef X
 #define X(name, kind, def, min, max, flags, extra, text)                                           \
     {name, def, extra, text, min, max, WK_CONFIG_##kind, flags},
 const struct wk_config_key wk_config_keys[WK_CONFIG_KEYS] = {
@@ -26,6 +35,10 @@ const struct wk_config_key wk_config_keys[WK_CONFIG_KEYS] = {
 #undef I
 #undef Q
 #undef C
+#undef E
+#undef D
+#undef O
+#undef L
 
 /* Names that older files use for the same thing. */
 static const struct {

@@ -28,7 +28,12 @@ enum wk_config_flag {
     WK_CONFIG_ZERO_REFUSED = 2,
     WK_CONFIG_INERT = 4, /* the key is accepted and has no effect */
     WK_CONFIG_QUIET = 8, /* with INERT: setting the key gives no warning */
-    WK_CONFIG_CAPPED = 16 /* a value above the maximum counts as the maximum */
+    WK_CONFIG_CAPPED = 16, /* a value above the maximum counts as the maximum */
+    /* The marks for clusters, which config.def describes. */
+    WK_CONFIG_EQUAL = 32,
+    WK_CONFIG_EQUAL_DATA = 64,
+    WK_CONFIG_OWN_RULE = 128,
+    WK_CONFIG_LOCAL = 256
 };
 
 struct wk_config_key {
@@ -37,7 +42,8 @@ struct wk_config_key {
     const char *extra; /* CHOICE: words; LISTEN: scheme; LIST: form of an item */
     const char *text;
     int64_t min, max;
-    uint8_t kind, flags;
+    uint8_t kind;
+    uint16_t flags;
 };
 
 struct wk_config_entry {

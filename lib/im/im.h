@@ -207,6 +207,7 @@ struct im_options {
      * get no rows.  on_pending: one more row is in the store; on_lead: the slot's rows are ours to
      * send, until on_close.  @shard of the slot. */
     uint32_t pending;
+    const _Atomic uint32_t *pending_elsewhere; /* those that other nodes empty; may be NULL */
     void (*on_pending)(void *user, uint32_t slot, enum im_pending what, enum wk_class cls);
     void (*on_lead)(void *user, uint32_t slot);
     void (*on_close)(void *user, uint32_t slot);

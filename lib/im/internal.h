@@ -498,7 +498,9 @@ uint8_t im_op_bits(uint16_t op); /* enum im_op_bits */
 /* pending.c */
 static inline bool im_pending_wanted(const struct im *im, enum im_pending what)
 {
-    return im->opt.pending & 1u << what;
+    const uint32_t elsewhere = im->opt.pending_elsewhere ? *im->opt.pending_elsewhere : 0;
+
+    return (im->opt.pending | elsewhere) & 1u << what;
 }
 /* In apply(): a row that leads to a webhook request.  id: that of the command.  value: u64 wall ms
  * and the text for the receiver, unless the event is about a message (im_pending_message).  A

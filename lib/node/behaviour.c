@@ -11,7 +11,6 @@ json_t *wk_report_behaviour(const wkim_config *cfg)
         json_object_set_new(switches, wk_compat_name(i), json_boolean(wk_compat(cfg, i)));
     json_object_set_new(switches, wk_preset_name(WK_PRESET_WUKONGIM2),
                         json_boolean(wk_preset(cfg, WK_PRESET_WUKONGIM2)));
-    /* A node of 0.9.0 compares `defaults` with its own. */
-    return json_pack("{s:s, s:o, s:b}", WK_CHANGES_KEY, "0.7", "switches", switches, "start_chats",
-                     wkim_config_int(cfg, "clients.startChats") != 0);
+    /* A node of 0.9.0 compares all of this with its own. */
+    return json_pack("{s:s, s:o}", WK_CHANGES_KEY, "0.7", "switches", switches);
 }

@@ -12,6 +12,7 @@
 #include "node/reply.h"
 
 #define FOCUS_MAX 64
+#define HELD_LOOK_MS 250
 #define FOCUS_PUSH (1u << WK_WEBHOOK_PUSH)
 
 /* Each receiver has its own machines, so one that is down holds up no other. */
@@ -121,6 +122,30 @@ static void hook_refreshed(struct wk_webhook_request *r, bool send)
     }
 }
 
+/* While the nodes post to different addresses, a request waits here and uses up no try. */
+static void hook_hold(struct wk_node_hook_machine *h, struct wk_webhook_request *r)
+{
+    const size_t before = h->held.n;
+
+    if (!h->draining &&
+        wk_timer_arm(&h->shard->timers, &h->held_timer, h->shard->now_ms + HELD_LOOK_MS) == WKIM_OK)
+        wk_buf_u64(&h->held, (uintptr_t)r);
+    h->held.oom = false;
+    if (h->held.n == before)
+        hook_release(r);
+}
+
+static void hook_take_held(struct wk_node_hook_machine *h,
+                           void (*take)(struct wk_webhook_request *r))
+{
+    struct wk_buf held = h->held;
+
+    h->held = (struct wk_buf)WK_BUF_INIT;
+    for (struct wk_cursor c = wk_cursor(wk_buf_slice(&held)); wk_cursor_left(&c);)
+        take((struct wk_webhook_request *)(uintptr_t)wk_cursor_u64(&c));
+    wk_buf_fini(&held);
+}
+
 static void hook_send(void *user, struct wk_webhook_request *r)
 {
     const struct wk_node_hook_machine *h = r->owner = user;
@@ -129,11 +154,23 @@ static void hook_send(void *user, struct wk_webhook_request *r)
     if (im_is_rehearsal(h->node->im) && !r->requeued) {
         r->ok = true;
         hook_release(r);
+    } else if (h->receiver == TO_ADDRESS && h->node->webhooks.held && !r->dead && !r->requeued) {
+        hook_hold(user, r);
     } else if (r->event == WK_WEBHOOK_PUSH) {
         wk_node_push_refresh(user, r, hook_refreshed);
     } else {
         wk_node_hook_refresh(user, r, hook_refreshed);
     }
+}
+
+static void hook_send_held(struct wk_webhook_request *r)
+{
+    hook_send(r->owner, r);
+}
+
+static void hook_on_held_timer(struct wk_timer *t)
+{
+    hook_take_held(WK_CONTAINER(t, struct wk_node_hook_machine, held_timer), hook_send_held);
 }
 
 static void hook_send_again(struct wk_shard *s, struct wk_post *p)
@@ -421,6 +458,8 @@ int wk_node_hook_setup(struct wkim_node *n, struct im_options *o, struct wkim_er
 
     if (rc == WKIM_OK)
         rc = hook_setup_push(n, o, err);
+    n->webhooks.own = o->pending;
+    o->pending_elsewhere = &n->webhooks.for_others;
     if (rc != WKIM_OK || !o->pending)
         return rc;
     o->on_lead = hook_on_lead;
@@ -499,6 +538,7 @@ static int hook_add_machine(struct wkim_node *n, int to)
     if (wk_node_push_init(h) != WKIM_OK)
         return WKIM_EIO;
     h->timer.fire = hook_on_timer;
+    h->held_timer.fire = hook_on_held_timer;
     const struct wk_webhook_options o = hook_options(h);
     if (wk_node_hook_rows_init(h, o.n_slots) == WKIM_OK && wk_webhook_new(&h->hook, &o) == WKIM_OK)
         return WKIM_OK;
@@ -574,6 +614,8 @@ void wk_node_hook_free(struct wkim_node *n)
     for (uint32_t i = 0; i < hook_machines(n); i++) {
         struct wk_node_hook_machine *h = &n->hook->machines[i];
         wk_timer_disarm(&h->shard->timers, &h->timer);
+        wk_timer_disarm(&h->shard->timers, &h->held_timer);
+        hook_take_held(h, wk_webhook_request_unref);
         wk_node_push_fini(h);
         wk_webhook_free(h->hook);
         wk_node_hook_rows_fini(h);

@@ -21,7 +21,8 @@ struct wk_node_hook_machine {
     uint32_t shared;                   /* bits 1 << event: those that both want */
     struct wk_webhook *hook;
     uint64_t accepted[WK_WEBHOOK_TARGETS]; /* of the shard; only that of the users is used */
-    struct wk_timer timer, remove_timer;
+    struct wk_timer timer, remove_timer, held_timer;
+    struct wk_buf held;                    /* the addresses of requests that wait; see hook_hold */
     struct wk_node_hook_removal *removals; /* by event and slot */
     uint32_t removing;                     /* commands under way and ids waiting */
     struct wk_fresh *fresh;                /* by slot: rows of msg.notify, or of msg.push */

@@ -2,6 +2,7 @@
 #include "node/node.h"
 #include "config/config.h"
 #include "node/s3_keys.h"
+#include "node/settings/compare.h"
 #include "node/unfilled.h"
 #include "quota/factors.h"
 
@@ -141,8 +142,10 @@ static int live_configure(wkim_node *n, const struct live_key *k, wkim_config *p
 
     if (rc == WKIM_OK)
         rc = live_set(n, k, parsed, key);
-    if (rc == WKIM_OK)
+    if (rc == WKIM_OK) {
         wk_node_unfilled_update(n, parsed, i);
+        wk_compare_note(n, parsed, i);
+    }
     return rc;
 }
 

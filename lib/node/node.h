@@ -332,6 +332,12 @@ struct wkim_node {
     struct { wk_relay_fn fn; void *user; } relay[WK_RELAY_SERVICES]; /* under report_lock */
     struct wk_control *control;    /* as links */
     struct wk_retention *retention; /* likewise */
+    struct wk_compare *compare;     /* likewise */
+    struct {                        /* Events are bits 1 << enum im_pending; see settings/README. */
+        uint32_t own;               /* the events that this node sends */
+        _Atomic uint32_t for_others; /* those that it only records */
+        _Atomic bool held;           /* nothing is posted to the address */
+    } webhooks;
     struct wk_cluster *cluster;
     _Atomic uint32_t next_shard;   /* of new connections */
     _Atomic uint64_t connections;

@@ -42,6 +42,12 @@ static const char *plain_why_ignored(const wkim_node *n, const struct wk_config_
     return need == NEED_SERVICE ? "needs a service or wkim-server; this is a plain node" : NULL;
 }
 
+bool wk_plain_applies(const wkim_node *n, const char *key)
+{
+    return !plain_why_ignored(n, &wk_config_keys[wk_config_find(key, NULL)]) ||
+           strcmp(key, "webhook.before_send.enabled") == 0;
+}
+
 static void plain_warn(const wkim_node *n)
 {
     for (int i = 0; i < WK_CONFIG_KEYS; i++) {
@@ -77,8 +83,8 @@ static int plain_moderate(wkim_node *n, wkim_error *err)
     return rc;
 }
 
-/* Answers the HTTP requests that services pass on.  The verdict reads `behaviour` from it, and that
- * this node accepts no JWT. */
+/* Answers the HTTP requests that services pass on.  The verdict reads from it that this node
+ * accepts no JWT, and that of 0.9.0 reads `behaviour`. */
 static int plain_answer_http(void *user, wkim_slice request, struct wk_relayed *handle)
 {
     const wkim_node *n = user;

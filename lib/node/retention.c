@@ -13,9 +13,12 @@
  *     heard a member that is in reach.  If that lasts, it says so.
  *
  * An entry is a u16 node id, the uuid of its data, a u64 stamp that grows with each change, and a
- * string of u64 values in the order of `keys`, to which later releases may append.  A request and
- * its answer are the u64 version of the sender's metadata, its own entry, and then the others.  The
- * file is a u32 CRC-32C followed by entries. */
+ * string that begins with u64 values in the order of `keys`.  Releases may append to it.  A request
+ * and its answer are the u64 version of the sender's metadata, its own entry, and then the others.
+ * The file is a u32 CRC-32C followed by entries.
+ *
+ * This is the only exchange of settings.  The values of the sender's own entry are followed by a
+ * string with the digests of settings/compare.c, which are neither passed on nor stored. */
 #include "node/retention.h"
 
 #include <errno.h>
@@ -28,10 +31,12 @@
 #include "control/control.h"
 #include "node/node.h"
 #include "node/removal.h"
+#include "node/settings/compare.h"
 
 #define FILE_NAME "RETENTION"
 #define TICK_MS 1000
-#define CONTACT_MS 6000 /* longer than the longest pause between two dials */
+#define FIRST_TICK_MS 100 /* A node should know its peers' webhooks before it leads a slot. */
+#define CONTACT_MS 6000   /* longer than the longest pause between two dials */
 
 /* The order is stored and sent. */
 enum key {
@@ -49,6 +54,7 @@ enum key {
     FORGET_FROM, /* a Unix time and no setting; 0.9.0 ends before this one */
     NOT_OFF,     /* retention.on, which is true by default */
     FIRST_START, /* a Unix time, see config/first_start.h */
+    EVENTS,      /* the webhook events that the node sends, as bits */
     KEYS
 };
 enum unit { SWITCH, MILLISECONDS, NUMBER };
@@ -74,6 +80,7 @@ static const struct {
     [FORGET_FROM] = { NULL, NUMBER, HIGHEST, KEYS },
     [NOT_OFF] = { "retention.on", SWITCH, LOWEST, KEYS },
     [FIRST_START] = { NULL, NUMBER, HIGHEST, KEYS },
+    [EVENTS] = { NULL, NUMBER, HIGHEST, KEYS },
 };
 
 struct entry {
@@ -98,6 +105,7 @@ struct extreme {
 struct agreement {
     struct extreme most[KEYS], least[KEYS]; /* by what they keep */
     uint16_t awaited;                       /* deletion waits for this member; 0: for none */
+    uint32_t events;                        /* those that any member sends */
     bool is_reported;                       /* the wait is more than a moment */
 };
 
@@ -107,6 +115,8 @@ struct wk_retention {
     uint16_t self;
     struct wk_timer tick; /* on shard 0 */
     uint64_t started_ms, agreed_ms;
+    uint64_t outside_ms;      /* when this node was last no member */
+    uint64_t digests_version; /* that the own stamp stands for */
     struct wk_read_job save;
     _Atomic bool saving, unsaved;
     bool save_failed;
@@ -123,13 +133,20 @@ struct wk_retention {
 static void retention_put_entry(const struct wk_retention *r, uint16_t id, struct wk_buf *out)
 {
     const struct entry *e = &r->entries[id];
+    struct wk_buf values = WK_BUF_INIT, digests = WK_BUF_INIT;
 
+    for (enum key k = 0; k < KEYS; k++)
+        wk_buf_u64(&values, e->values[k]);
+    if (id == r->self)
+        wk_compare_put(r->node, &digests);
+    wk_buf_str(&values, wk_buf_slice(&digests));
     wk_buf_u16(out, id);
     wk_buf_bytes(out, e->uuid, sizeof(e->uuid));
     wk_buf_u64(out, e->stamp);
-    wk_buf_varint(out, sizeof(e->values));
-    for (enum key k = 0; k < KEYS; k++)
-        wk_buf_u64(out, e->values[k]);
+    wk_buf_str(out, wk_buf_slice(&values));
+    out->oom |= values.oom || digests.oom;
+    wk_buf_fini(&values);
+    wk_buf_fini(&digests);
 }
 
 static void retention_put_others(const struct wk_retention *r, struct wk_buf *out)
@@ -147,7 +164,7 @@ static void retention_put_message(const struct wk_retention *r, struct wk_buf *o
 }
 
 /* Returns the entry's node, or 0 at the end and for malformed bytes. */
-static uint16_t retention_next_entry(struct wk_cursor *in, struct entry *out)
+static uint16_t retention_next_entry(struct wk_cursor *in, struct entry *out, wkim_slice *digests)
 {
     const uint16_t id = wk_cursor_u16(in);
     const wkim_slice uuid = wk_cursor_bytes(in, sizeof(out->uuid));
@@ -158,6 +175,7 @@ static uint16_t retention_next_entry(struct wk_cursor *in, struct entry *out)
     for (enum key k = 0; k < KEYS; k++)
         out->values[k] = k < FILES || wk_cursor_left(&values) ? wk_cursor_u64(&values) : 0;
     out->values[NOT_OFF] |= out->values[ON]; /* 0.9.0 sends only the latter. */
+    *digests = wk_cursor_left(&values) ? wk_cursor_str(&values) : WK_LIT("");
     if (in->bad || values.bad || id >= WK_NODES_MAX)
         return 0;
     memcpy(out->uuid, uuid.p, uuid.n);
@@ -176,8 +194,9 @@ static void retention_keep(struct wk_retention *r, uint16_t id, const struct ent
 static void retention_take_others(struct wk_retention *r, struct wk_cursor *in)
 {
     struct entry e;
+    wkim_slice none;
 
-    for (uint16_t id; (id = retention_next_entry(in, &e));)
+    for (uint16_t id; (id = retention_next_entry(in, &e, &none));)
         if (!r->exchanges[id].link && e.stamp > r->entries[id].stamp)
             retention_keep(r, id, &e);
 }
@@ -188,12 +207,14 @@ static uint16_t retention_take_message(struct wk_retention *r, wkim_slice messag
     struct wk_cursor in = wk_cursor(message);
     const uint64_t version = wk_cursor_u64(&in);
     struct entry e;
-    const uint16_t sender = retention_next_entry(&in, &e);
+    wkim_slice digests;
+    const uint16_t sender = retention_next_entry(&in, &e, &digests);
 
     if (!sender)
         return 0;
     r->exchanges[sender].version = version;
     retention_keep(r, sender, &e);
+    wk_compare_take(r->node, sender, digests);
     retention_take_others(r, &in);
     return sender;
 }
@@ -345,6 +366,7 @@ static uint64_t retention_rank(enum key k, uint64_t value)
 /* Among equals the lowest id is named, so that all nodes word a difference alike. */
 static void retention_count(struct agreement *a, uint16_t id, const struct entry *e)
 {
+    a->events |= (uint32_t)e->values[EVENTS];
     for (enum key k = 0; k < KEYS; k++) {
         const struct extreme its = { id, e->values[k] };
         const uint64_t rank = retention_rank(k, its.value);
@@ -405,9 +427,11 @@ static void retention_update(struct wk_retention *r, const struct wk_members *m,
 {
     struct entry *own = &r->entries[r->self];
     const uint64_t delay_ms = r->node->set.clock_delay_ms; /* the only key that can be reloaded */
+    const uint64_t digests_version = wk_compare_version(r->node);
 
     pthread_mutex_lock(&r->lock);
-    own->stamp += own->values[CLOCK] != delay_ms;
+    own->stamp += own->values[CLOCK] != delay_ms || r->digests_version != digests_version;
+    r->digests_version = digests_version;
     own->values[CLOCK] = delay_ms;
     r->version = m->version;
     for (const struct wk_members_node *o = m->nodes; o < m->nodes + m->n_nodes; o++)
@@ -420,6 +444,7 @@ static void retention_update(struct wk_retention *r, const struct wk_members *m,
     a.is_reported = now_ms > r->agreed_ms + CONTACT_MS + TICK_MS;
     r->agreed = a;
     pthread_mutex_unlock(&r->lock);
+    wk_compare_update_webhooks(r->node, m, a.events, now_ms);
     r->node->set.cluster_clock_delay_ms = a.most[CLOCK].node == r->self ? 0 : a.most[CLOCK].value;
 }
 
@@ -427,14 +452,17 @@ static void retention_tick(struct wk_timer *t)
 {
     struct wk_retention *r = WK_CONTAINER(t, struct wk_retention, tick);
     struct wk_shard *shard = r->node->shards;
+    const bool is_new = shard->now_ms < r->outside_ms + CONTACT_MS;
     struct wk_members m;
 
-    (void)wk_timer_arm(&shard->timers, t, shard->now_ms + TICK_MS);
+    (void)wk_timer_arm(&shard->timers, t, shard->now_ms + (is_new ? FIRST_TICK_MS : TICK_MS));
     if (r->node->closing || wk_control_document(r->node->control, &m) != WKIM_OK)
         return;
     retention_update(r, &m, shard->now_ms);
     const bool is_member = retention_is_member(r, &m);
 
+    if (!is_member)
+        r->outside_ms = shard->now_ms;
     for (const struct wk_members_node *o = m.nodes; is_member && o < m.nodes + m.n_nodes; o++)
         if (o->id != r->self)
             retention_ask_if_due(r, o);
@@ -611,7 +639,7 @@ int wk_retention_start(wkim_node *n, wk_retention_updated_fn updated, wkim_error
         return WKIM_OK;
     struct wk_retention *r = wk_calloc(1, sizeof(*r));
 
-    if (!r || wk_control_document(n->control, &m) != WKIM_OK) {
+    if (!r || wk_compare_start(n) != WKIM_OK || wk_control_document(n->control, &m) != WKIM_OK) {
         wk_free(r);
         return wk_fail(err, WKIM_ENOMEM, "retention: out of memory");
     }
@@ -620,7 +648,7 @@ int wk_retention_start(wkim_node *n, wk_retention_updated_fn updated, wkim_error
     r->updated = updated;
     r->self = claim.id;
     r->tick.fire = retention_tick;
-    r->started_ms = r->agreed_ms = wk_node_now_ms(n);
+    r->started_ms = r->agreed_ms = r->outside_ms = wk_node_now_ms(n);
     pthread_mutex_init(&r->lock, NULL);
     struct entry *own = &r->entries[r->self];
 
@@ -633,19 +661,21 @@ int wk_retention_start(wkim_node *n, wk_retention_updated_fn updated, wkim_error
     own->values[FILES] = (uint64_t)wkim_config_int(n->cfg, keys[FILES].name);
     own->values[FORGET_FROM] = n->forget_from_ms;
     own->values[FIRST_START] = n->first_start_ms;
+    own->values[EVENTS] = n->webhooks.own;
     own->values[FEED] |= (uint64_t)wkim_config_int(n->cfg, "search.on");
     retention_load(r);
     retention_update(r, &m, r->started_ms);
     wk_members_fini(&m);
     n->retention = r;
     wk_node_relay_serve(n, WK_RELAY_RETENTION, retention_answer, r);
-    if (wk_timer_arm(&n->shards->timers, &r->tick, r->started_ms + TICK_MS) != WKIM_OK)
+    if (wk_timer_arm(&n->shards->timers, &r->tick, r->started_ms + FIRST_TICK_MS) != WKIM_OK)
         return wk_fail(err, WKIM_ENOMEM, "retention: out of memory");
     return WKIM_OK;
 }
 
 void wk_retention_free(wkim_node *n)
 {
+    wk_compare_free(n);
     if (!n->retention)
         return;
     pthread_mutex_destroy(&n->retention->lock);

@@ -10,6 +10,7 @@
 #include "http/manager/operator.h"
 #include "node/links.h"
 #include "node/cluster.h"
+#include "node/settings/compare.h"
 #include "node/unfilled.h"
 #include "outbound/tls.h"
 #include "registry/registry.h"
@@ -137,8 +138,10 @@ static int reload_keys(struct wkim_service *s, const wkim_config *cfg)
         if (row->applies(s, cfg))
             rc = row->set ? row->set(s, cfg) : wk_node_live_reload(s->node, cfg, row->keys[0]);
     for (size_t i = 0; rc == WKIM_OK && wkim_config_key(i, &key, NULL, NULL, NULL, NULL); i++)
-        if (reload_is_live(s, cfg, key))
+        if (reload_is_live(s, cfg, key)) {
+            wk_compare_note(s->node, cfg, (int)i);
             rc = wk_operator_settings_update(s->http, cfg, key);
+        }
     return rc == WKIM_ENOMEM ? wk_refuse(rc, "out of memory") : rc;
 }
 

@@ -109,7 +109,7 @@ class Configurations(Clusters):
         def check_reported(nodes: list[int]) -> None:
             reasons = first.call("GET", "/cluster/health")[1]["reasons"]
             self.assertNotIn("figures_missing", [reason["key"] for reason in reasons])
-            self.assertEqual(sorted(reason["node"] for reason in reasons if reason["key"] == "start_chats_differs"), nodes)
+            self.assertEqual(sorted(reason["node"] for reason in reasons if reason["key"] == "setting_differs"), nodes)
 
         for node, others in zip(cluster.nodes, ([1002, 1003], [1003], []), strict=True):
             node.options["clients"] = {"startChats": False}

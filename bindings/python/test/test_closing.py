@@ -186,7 +186,8 @@ class Closing(unittest.TestCase):
                     "cluster.joinToken": "test-join-token", "cluster.addr": f"tcp://127.0.0.1:{7100 + i}",
                     "cluster.serverAddr": f"127.0.0.1:{7100 + i}"}
         service = wkim.Service(config={**SERVICE, **member(1), "rootDir": f"{self.data}/1"}, env=False)
-        plain = wkim.Node(f"{self.data}/2", {**member(2), "compat": "easySdk"})
+        plain = wkim.Node(f"{self.data}/2", {**member(2), "compat": "easySdk", "webhook.inProcess": True},
+                          on_notify=print, on_push=print, data_source=wkim.DataSource(system_uids=list))
 
         async def main():
             try:
@@ -199,5 +200,7 @@ class Closing(unittest.TestCase):
                 await asyncio.gather(service.close(), plain.close())
         said, api = asyncio.run(main())
         self.assertIn("node 2 has easySdk on", said)
+        for key in "webhook.inProcess", "webhook.inProcessEvents", "push.inProcess", "datasource.inProcess":
+            self.assertIn(f"{key} differs: node 2 has it on", said)
         self.assertIn("node 2 is embedded without a service", said)
         self.assertEqual(api, [""])

@@ -1,121 +1,54 @@
-/* Nodes whose `compat` differs treat the same request differently, depending on which of them a
- * proxy picks.  So each node reports what that key selects, and the overview names those that
- * differ from the largest group.  Only effects are compared: a preset equals the list of its
- * switches, and a switch that one of two releases lacks is no difference.  A node of 0.9.0 behaves
- * like this one only if it reports `defaults: 0.7`.  Nodes of 0.5.0 and earlier report nothing. */
+/* A node of 0.9.0 sends no digests of its settings, so they count as unknown.  Two differences are
+ * known all the same, and each leaves the cluster more open than this node's file says: that node
+ * behaves like this one only with `defaults: 0.7`, and it has no clients.startChats. */
 #include "http/health/monitor.h"
 
 #include <string.h>
 
+#include "base/level.h"
 #include "config/changes.h"
 #include "http/manager/respond.h"
+#include "node/node.h"
 
-/* NULL if that node has reported none. */
-static const json_t *behaviour_of(const json_t *answers, size_t i)
+#define START_CHATS "clients.startChats"
+
+static void behaviour_check_defaults(const json_t *answer, unsigned own_id, json_t *list)
 {
-    return json_object_get(json_object_get(json_array_get(answers, i), "body"), "behaviour");
+    const json_t *behaviour = json_object_get(json_object_get(answer, "body"), "behaviour");
+    const long long id = wk_doc_int(answer, "node_id");
+
+    if (!behaviour || strcmp(wk_doc_str(behaviour, WK_CHANGES_KEY), "0.7") == 0)
+        return;
+    json_t *problem =
+        wk_problem_add(list, WK_PROBLEM_BEHAVIOUR_DIFFERS, id, own_id,
+                       "the key defaults differs: node %lld has %s, and node %u has 0.7", id,
+                       wk_doc_str(behaviour, WK_CHANGES_KEY), own_id);
+
+    json_object_set_new(problem, "subject", json_string(WK_CHANGES_KEY));
 }
 
-static bool behaviour_same_defaults(const json_t *a, const json_t *b)
+static void behaviour_check_start_chats(const struct wk_status *s, json_t *list)
 {
-    return strcmp(wk_doc_str(a, WK_CHANGES_KEY), wk_doc_str(b, WK_CHANGES_KEY)) == 0;
-}
+    const struct wk_members *m = &s->members;
 
-/* The first switch that both know and only one has on, or NULL. */
-static const char *behaviour_other_switch(const json_t *a, const json_t *b)
-{
-    const char *name;
-    json_t *on;
+    for (const struct wk_members_node *o = m->nodes; o < m->nodes + m->n_nodes; o++) {
+        if (o->level >= WK_LEVEL_9 || o->id == s->node || !wk_status_linked(s, o->id))
+            continue;
+        json_t *problem = wk_problem_add(list, WK_PROBLEM_SETTING_DIFFERS, o->id, s->node,
+                                         START_CHATS " is false on node %u, but users can reach "
+                                                     "strangers through node %u, which runs a "
+                                                     "release without that key",
+                                         s->node, o->id);
 
-    json_object_foreach(json_object_get(a, "switches"), name, on)
-    {
-        const json_t *other = json_object_get(json_object_get(b, "switches"), name);
-
-        if (other && !json_equal(on, other))
-            return name;
-    }
-    return NULL;
-}
-
-/* The index of the first answer with which the most nodes agree. */
-static size_t behaviour_usual(const json_t *answers)
-{
-    const size_t n = json_array_size(answers);
-    size_t usual = 0, most = 0;
-
-    for (size_t i = 0; i < n && 2 * most <= n; i++) {
-        const json_t *a = behaviour_of(answers, i);
-        size_t agreeing = 0;
-
-        for (size_t k = 0; a && k < n; k++) {
-            const json_t *b = behaviour_of(answers, k);
-
-            agreeing += b && behaviour_same_defaults(a, b) && !behaviour_other_switch(a, b);
-        }
-        if (agreeing > most) {
-            most = agreeing;
-            usual = i;
-        }
-    }
-    return usual;
-}
-
-static bool behaviour_confines(const json_t *answers, size_t i)
-{
-    return json_is_false(json_object_get(behaviour_of(answers, i), "start_chats"));
-}
-
-/* One node that lets users start chats undoes the rule, however many others have it. */
-static void behaviour_check_start_chats(const json_t *answers, json_t *list)
-{
-    long long strict_id = 0;
-
-    for (size_t i = 0; !strict_id && i < json_array_size(answers); i++) {
-        if (behaviour_confines(answers, i))
-            strict_id = wk_doc_int(json_array_get(answers, i), "node_id");
-    }
-    for (size_t i = 0; strict_id && i < json_array_size(answers); i++) {
-        const long long id = wk_doc_int(json_array_get(answers, i), "node_id");
-        const json_t *own = behaviour_of(answers, i);
-
-        if (own && !behaviour_confines(answers, i))
-            wk_problem_add(list, WK_PROBLEM_START_CHATS_DIFFERS, id, strict_id,
-                           "clients.startChats is false on node %lld, but users can reach "
-                           "strangers through node %lld, which %s",
-                           strict_id, id,
-                           json_object_get(own, "start_chats") ? "has it true"
-                                                               : "runs a release without that key");
+        json_object_set_new(problem, "subject", json_string(START_CHATS));
     }
 }
 
-void wk_check_behaviour(const json_t *answers, json_t *list)
+void wk_check_behaviour(const wkim_node *n, const struct wk_status *s, const json_t *answers,
+                        json_t *list)
 {
-    const size_t index = behaviour_usual(answers);
-    const json_t *usual = behaviour_of(answers, index);
-    const long long usual_id = wk_doc_int(json_array_get(answers, index), "node_id");
-
-    for (size_t i = 0; i < json_array_size(answers); i++) {
-        const long long id = wk_doc_int(json_array_get(answers, i), "node_id");
-        const json_t *own = behaviour_of(answers, i);
-        const char *name = behaviour_other_switch(own, usual);
-        const bool on =
-            name && json_is_true(json_object_get(json_object_get(own, "switches"), name));
-        json_t *problem = NULL;
-
-        if (own && !behaviour_same_defaults(own, usual)) {
-            name = WK_CHANGES_KEY;
-            problem = wk_problem_add(list, WK_PROBLEM_BEHAVIOUR_DIFFERS, id, usual_id,
-                                     "the key defaults differs: node %lld has %s, and node %lld "
-                                     "has %s",
-                                     id, wk_doc_str(own, name), usual_id, wk_doc_str(usual, name));
-        } else if (name) {
-            problem = wk_problem_add(list, WK_PROBLEM_BEHAVIOUR_DIFFERS, id, usual_id,
-                                     "the key compat differs: node %lld has %s %s, and node %lld "
-                                     "has it %s",
-                                     id, name, on ? "on" : "off", usual_id, on ? "off" : "on");
-        }
-        if (problem)
-            json_object_set_new(problem, "subject", json_string(name));
-    }
-    behaviour_check_start_chats(answers, list);
+    for (size_t i = 0; i < json_array_size(answers); i++)
+        behaviour_check_defaults(json_array_get(answers, i), s->node, list);
+    if (!wkim_config_int(n->cfg, START_CHATS))
+        behaviour_check_start_chats(s, list);
 }

@@ -148,8 +148,7 @@ static json_t *overview_problems(struct wk_monitor *m, const struct wk_status *s
         if (id != s->node && wk_status_linked(s, (uint64_t)id))
             overview_judge_answer(json_array_get(answers, i), all);
     }
-    wk_check_tokens(answers, all);
-    wk_check_behaviour(answers, all);
+    wk_check_behaviour(m->http->node, s, answers, all);
     wk_check_sign_in_keys(s, answers, all);
     return all;
 }

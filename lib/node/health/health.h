@@ -8,10 +8,11 @@
 /* verdict.c: appends the problems in this node's view of the cluster.  False: the node hangs or is
  * shut out, so it knows nothing about the others. */
 void wk_check_cluster(wkim_node *n, const struct wk_status *s, json_t *list);
-/* identity.c: clones of peers; this node's `link_digests`, owned; the nodes whose tokens differ */
+/* identity.c: clones of peers; this node's `link_digests`, owned */
 void wk_check_twins(wkim_node *n, const struct wk_status *s, json_t *list);
 json_t *wk_report_tokens(wkim_node *n, const struct wk_status *s);
-void wk_check_tokens(const json_t *answers, json_t *list);
+/* differences.c: the settings in which nodes differ */
+void wk_check_differences(const wkim_node *n, const struct wk_status *s, json_t *list);
 /* attachments.c: what keeps the node from deleting or storing attachments, and a rehearsal */
 void wk_check_file_owner(const wkim_node *n, long long id, json_t *list);
 /* verification.c: the body of GET /cluster/verify; owned */

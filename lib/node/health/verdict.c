@@ -283,13 +283,14 @@ static void verdict_level(const wkim_node *n, json_t *list)
     const uint32_t level = wkim_node_level(n);
 
     if (level >= WK_LEVEL_FLOOR && level < WK_LEVEL_NEWEST)
-        wk_problem_add(list, WK_PROBLEM_UPGRADE_AVAILABLE, 0, level,
-                       "the feature level is %u, and these fixes wait for level %u: "
-                       "webhook.unreadAfter sends reminders, "
-                       "attachments get digests, a restored cluster takes over their folder by itself, "
-                       "a channel's limits apply without retention.on, and a user who is bound "
-                       "to a channel gets its commands",
-                       level, WK_LEVEL_NEWEST);
+        wk_problem_add(
+            list, WK_PROBLEM_UPGRADE_AVAILABLE, 0, level,
+            "the feature level is %u, and these fixes wait for level %u: "
+            "webhook.unreadAfter sends reminders, "
+            "attachments get digests, a restored cluster takes over their folder by itself, "
+            "a channel's limits apply without retention.on, and a user who is bound "
+            "to a channel gets its commands",
+            level, WK_LEVEL_NEWEST);
 }
 
 /* The node reports these entries of `waits` among its own problems. */
@@ -335,6 +336,7 @@ void wk_check_cluster(wkim_node *n, const struct wk_status *s, json_t *list)
         verdict_lost_replicas(&s->members, list);
         verdict_versions(s, list);
         verdict_level(n, list);
+        wk_check_differences(n, s, list);
         for (size_t i = 0; i < json_array_size(waits); i++)
             if (!verdict_covers(n, s, &faults, json_array_get(waits, i)))
                 wk_problem_add_wait(list, json_array_get(waits, i));

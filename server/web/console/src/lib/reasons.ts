@@ -102,7 +102,8 @@ const CHINESE: Record<string, ((reason: Reason) => string) | undefined> = {
   other_cluster: (r) =>
     `节点 ${r.nodes?.join('、')} 与本节点属于不同的集群，本节点继续提供服务；本节点的槽共有过 ${r.n ?? 0} 条日志`,
   node_duplicate: (r) => `另一个进程也在以节点 ${r.node} 的身份运行`,
-  join_token_differs: (r) => `节点 ${r.node} 的 cluster.joinToken 不同：${r.n ?? 0} 条连接断开后将无法恢复`,
+  join_token_differs: (r) => `节点 ${r.node} 的 cluster.joinToken 与节点 ${r.n} 不同，它们之间的连接断开后将无法恢复`,
+  setting_differs: (r) => `节点 ${r.node} 与节点 ${r.n} 的 ${r.subject} 不同`,
   secret_unfilled: (r) => `节点 ${r.node} 的 ${r.subject} 没有填入真正的密钥`,
   seed_missing: (r) =>
     `节点 ${r.node} 没有设置 cluster.seed，丢失数据后会创建第二个集群：请在其中列出其他节点，并删除 cluster.initNodes`,
@@ -112,7 +113,6 @@ const CHINESE: Record<string, ((reason: Reason) => string) | undefined> = {
   node_awaited: (r) => `cluster.initNodes 中的节点 ${r.node} 还没有加入`,
   node_joining: (r) => `节点 ${r.node} 正在加入，还没有成员列表`,
   node_starting: (r) => `节点 ${r.node} 刚刚启动，正在联系其他节点`,
-  start_chats_differs: (r) => `节点 ${r.n} 关闭了 clients.startChats，但用户仍可通过节点 ${r.node} 联系陌生人`,
   retention_differs: (r) => `各节点的 ${r.subject} 不同，目前采用保留数据最多的值`,
   retention_paused: () => '有节点的保留设置未知，数据清理已暂停',
   limits_asleep: (r) => `节点 ${r.node} 上有 ${r.n ?? 0} 个频道的保留限制处于休眠状态，不会删除消息`,

@@ -38,6 +38,11 @@ export class Host {
   socketsOpened = 0;
   socketBytes = 0;
   refusesSockets = false;
+  /** Only the app's own files are served, as by its service worker without a network. */
+  isCut = false;
+  /** If it is set, /chat-token answers with this status, and counts how often. */
+  tokenStatus;
+  tokenFailures = 0;
 
   static async start(options = {}) {
     const host = new Host();
@@ -70,6 +75,13 @@ export class Host {
     return this.signed.at(-1);
   }
 
+  /** A token that the node stores, and that ends the user's earlier token and its connections. /registered/UID gives one. */
+  async register(uid) {
+    const token = randomUUID();
+    await this.node.post('/user/token', { uid, token, device_flag: 1, device_level: 1 });
+    return { uid, token };
+  }
+
   /** Returns the address of a new page with the element's script and this body. Its policy allows nothing that the element does not need. */
   page(origin, body, script = 'embed.js') {
     const [name, node] = [`/page${this.files.size}`, origin === this.same ? "'self'" : this.api];
@@ -85,11 +97,16 @@ export class Host {
   answer(request, response) {
     const [, route, name] = request.url.split('/');
     const uid = route === 'token' ? name : route === 'chat-token' && /user=(\w+)/.exec(request.headers.cookie ?? '')?.[1];
-    const [type, body, policy] = this.files.get(request.url) ?? [];
-    if (route === 'im') this.forward(request, response);
+    const [type, body, policy, headers] = this.files.get(request.url.split('?')[0]) ?? [];
+    const fails = route === 'chat-token' && this.tokenStatus;
+    if (fails) this.tokenFailures++;
+    if (this.isCut && !type) response.destroy();
+    else if (fails) response.writeHead(this.tokenStatus).end();
+    else if (route === 'im') this.forward(request, response);
+    else if (route === 'registered') this.register(name).then((session) => response.end(JSON.stringify(session)));
     else if (route === 'login') response.writeHead(200, { 'Content-Type': 'text/html', 'Set-Cookie': `user=${name}; Path=/; HttpOnly; SameSite=Strict` }).end();
     else if (uid) response.writeHead(200, { 'Content-Type': 'application/json' }).end(JSON.stringify(this.sign(uid)));
-    else if (body) response.writeHead(200, { 'Content-Type': type, ...policy && { 'Content-Security-Policy': policy } }).end(body);
+    else if (type) response.writeHead(200, { 'Content-Type': type, ...headers, ...policy && { 'Content-Security-Policy': policy } }).end(body);
     else response.writeHead(route === 'chat-token' ? 401 : 404).end();
   }
 

@@ -2,7 +2,7 @@
 browser: all web app-packages ## the demo page and <wkim-chat> in a real browser
 	$(call install_deps,$(DEPS_BROWSER) $(DEPS_WEB))
 	@sh test/suites.sh "sh test/browser/run.sh" "sh test/network.sh sh test/browser/first.sh" "sh test/network.sh sh test/browser/dev.sh" \
-	  "sh test/browser/run.sh element.mjs" "sh test/browser/run.sh shaping.mjs"
+	  "sh test/browser/run.sh element.mjs" "sh test/browser/run.sh element_life.mjs" "sh test/browser/run.sh shaping.mjs"
 
 browser-firefox: server web ## the main path of <wkim-chat> in Firefox (root)
 	$(call install_deps,$(if $(FIREFOX),,firefox-esr) iproute2)

@@ -101,7 +101,7 @@ async function traces() {
 }
 
 /** Those of the words that the tab has anywhere. While a frame or a database is being removed, it returns the error instead. */
-const remaining = (page, words) => Promise.all(page.frames().map((frame) => frame.evaluate(traces)))
+export const remaining = (page, words) => Promise.all(page.frames().map((frame) => frame.evaluate(traces)))
   .then((all) => words.filter((word) => all.join().includes(word)), String);
 
 /** The ways in which an app's user changes. */

@@ -184,7 +184,7 @@ class WkimChat extends Shell {
     const life = this[LIFE];
     if (!wire.address) {
       life.line?.up(id, wire);
-      if (!wire.data && frame.socket?.id === id) frame.socket = undefined;
+      if (!wire.data && frame.socket?.id === id) [frame.socket, life.isConfirmed] = [undefined, false];
       return;
     }
     frame.socket?.end();
@@ -196,7 +196,6 @@ class WkimChat extends Shell {
       frame.post({ type: 'wire', id, wire: {} });
       return;
     }
-    life.isConfirmed = false;
     socket.end = () => line.up(id, {});
     line.up(id, wire, (answer) => {
       // No event tells that a pop-up has faded out. So the element looks before a message can be marked as read.

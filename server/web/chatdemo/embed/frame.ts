@@ -103,10 +103,10 @@ function connect(): void {
   pace();
 }
 
-/** A chat that has never been in view is not drawn, and so loads no messages. */
+/** A browser may restore many tabs at once. Those in the background load no messages until they are looked at. */
 function pace(): void {
   store?.connection.pace(state);
-  if (!store || isDrawn || state.isResting) return;
+  if (!store || isDrawn || (state.isResting && document.hidden)) return;
   isDrawn = true;
   screen.use(store);
 }

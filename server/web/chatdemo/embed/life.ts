@@ -55,7 +55,7 @@ export class Life implements Member {
   fault?: Fault;
   total?: number;
   token: unknown;
-  /** Whether the app has answered since the element's last connection. */
+  /** Whether the app has named the user, in any tab, since the element's last connection has ended. */
   isConfirmed = false;
   readonly #node: HTMLElement;
   readonly #view: View;
@@ -144,9 +144,10 @@ export class Life implements Member {
 
   signOut(): Promise<void> {
     const former = this.known;
+    const uid = this.state === 'out' ? held.uid : former?.uid; // An app may call it on each of its elements.
     this.known = undefined;
     if (this.state !== 'off') this.#move('out');
-    tell({ type: 'left', uid: former?.uid, isFinal: true }, this);
+    tell({ type: 'left', uid, isFinal: true }, this);
     return forget(former);
   }
 
@@ -154,7 +155,7 @@ export class Life implements Member {
     const { known, state } = this;
     if (news.type === 'came') {
       if (news.token && known && known.uid === news.uid) {
-        this.known = { uid: known.uid, token: news.token };
+        [this.known, this.isConfirmed] = [{ uid: known.uid, token: news.token }, true];
         this.refresh();
       } else if (news.isNew && known?.uid !== news.uid && state !== 'asking' && !(state === 'failed' && !this.fault?.isTemporary)) {
         if (this.#barred === news.uid) this.#barred = undefined;
@@ -164,13 +165,13 @@ export class Life implements Member {
       this.known = undefined;
       if (news.isFinal) this.#move('out');
       else this.start();
-      if (news.isFinal && !isOwnTab) this.#barred = known?.uid;
+      if (news.isFinal && !isOwnTab) this.#barred ??= known?.uid;
       if (!isOwnTab) this.#forget(known);
     }
   }
 
   count(total: number): void {
-    if (this.session && total !== this.total) [this.#failures, this.#reported] = [0, ''];
+    if (this.session) this.#reported = '';
     this.#counted = this.session?.uid;
     if (total === this.total) return;
     this.total = total;
@@ -194,7 +195,7 @@ export class Life implements Member {
   #move(state: State, why?: Fault): void {
     if (!STATES[this.state].next.includes(state)) throw new Error(`${this.state} cannot become ${state}`);
     clearTimeout(this.#retry);
-    if (state === 'off' || state === 'asking' || state === 'out') {
+    if (STATES[state].dropsAnswers) {
       this.#turn++;
       clearTimeout(this.#due);
       this.#checking = this.#due = undefined;
@@ -290,6 +291,7 @@ export class Life implements Member {
     const isNew = state === 'asking' || former?.uid !== uid;
     [this.known, this.#barred, this.isConfirmed] = [session, undefined, true];
     if (!uid) held.until = 0;
+    if (state !== 'failed') this.#failures = 0;
     needsSweep ||= isNew && !former;
     if (former && former.uid !== uid) {
       tell({ type: 'left', uid: former.uid, isFinal: false }, this);

@@ -18,19 +18,21 @@ interface Row {
   hasUser?: true;
   /** It takes part in the user's connection, and counts the unread messages. */
   hasLine?: true;
+  /** An answer that was under way before it came here is not followed. */
+  dropsAnswers?: true;
 }
 
 export const STATES: Record<State, Row> = {
   /** It is not in a page. */
-  off: { next: ['asking'] },
+  off: { next: ['asking'], dropsAnswers: true },
   /** It waits for the app's first answer. The frame loads meanwhile. */
-  asking: { next: ALWAYS, frame: 'resting' },
+  asking: { next: ALWAYS, frame: 'resting', dropsAnswers: true },
   /** The app has named the user, or could not be reached to name another. */
   in: { next: [...ALWAYS, 'doubted', 'away'], frame: 'shown', hasUser: true, hasLine: true },
   /** It has come into view again, and takes no new messages until the app has answered. */
   doubted: { next: [...ALWAYS, 'away'], frame: 'resting', hasUser: true, hasLine: true },
   /** Its page is frozen, or lies in the browser's history. Somebody else may bring it back. */
-  away: { next: ALWAYS, frame: 'concealed', hasUser: true },
+  away: { next: ALWAYS, frame: 'concealed', hasUser: true, dropsAnswers: true },
   /** It shows a live room to an anonymous viewer. */
   watching: { next: ALWAYS, frame: 'shown' },
   /** The app says that nobody is signed in. */
@@ -38,5 +40,5 @@ export const STATES: Record<State, Row> = {
   /** It says why it cannot work. If the cause may pass, it tries again. */
   failed: { next: ALWAYS },
   /** The app has called signOut(), in this tab or in another. */
-  out: { next: ALWAYS },
+  out: { next: ALWAYS, dropsAnswers: true },
 };

@@ -8,6 +8,7 @@
 #include "node/eraser.h"
 #include "node/node.h"
 #include "node/ready.h"
+#include "node/restore.h"
 #include "remote/result.h"
 
 struct rpc {
@@ -240,7 +241,9 @@ void wk_api_rpc(struct wk_req *r)
     struct rpc *s = wk_req_alloc(r, sizeof(*s));
     struct wk_http_call *calls = wk_req_alloc(r, count * sizeof(*calls));
     wkim_node *n = wk_req_node(r);
-    const bool restores = wk_slice_eq(r->params[0], WK_LIT("wk_restore_call")) &&
+    const bool asks_level =
+        wk_slice_eq(r->params[0], WK_LIT("wkim_node_level")) && wk_node_is_restoring(n);
+    const bool restores = (asks_level || wk_slice_eq(r->params[0], WK_LIT("wk_restore_call"))) &&
                           atomic_load(&n->phase) != WK_NODE_PREPARING;
     const bool while_unready = restores || wk_slice_eq(r->params[0], WK_LIT("wkim_node_health")) ||
                                wk_slice_eq(r->params[0], WK_LIT("wkim_node_may_stop"));

@@ -5,7 +5,7 @@ import path from 'node:path';
 import { TEXTS } from '../../server/web/chatdemo/texts.js';
 import { FILM, POSITIONS, WEBP, mp4, png, tagged } from '../app/samples.mjs';
 import { eventually, say, sendFiles, states } from './chatdemo.mjs';
-import { chatIn, visit } from './visit.mjs';
+import { chatIn, set, visit } from './visit.mjs';
 
 const fileOf = (name, mimeType, buffer) => ({ name, mimeType, buffer });
 const REPORT = fileOf('report.pdf', 'application/pdf', Buffer.from('The report'));
@@ -175,5 +175,13 @@ export function withoutCanvas(scene) {
     await eventually(() => states(chat), ['sent']);
     const [payload] = await host.stored('seller', 'rae');
     assert.deepEqual([payload.width, payload.height, payload.thumbnail, payload.preview, pixels.equals(await bytes('rae', payload))], [3000, 2000, undefined, undefined, true]);
+
+    await set(page, { user: null });
+    for (const target of ['#account', '#edit-profile']) await chat.click(target);
+    await chat.setInputFiles('#avatar-file', fileOf('me.png', 'image/png', tagged.png(pixels, 1)));
+    await chat.waitForSelector('dialog canvas');
+    await chat.click('dialog:has(canvas) .primary');
+    const logo = await chat.waitForSelector('#account img');
+    assert.ok(pixels.equals(Buffer.from(await (await fetch(await logo.getAttribute('src'))).arrayBuffer())), 'the avatar has its pixels');
   });
 }

@@ -1,11 +1,12 @@
-// <wkim-chat> in an app's pages, in Chromium. Each test has a tab and users of its own. ONLY=word runs the tests with that word in their name.
+// <wkim-chat> in an app's pages, in any of the three browsers. Each test has a tab and users of its own. ONLY=word runs the tests with that word in their name.
 import assert from 'node:assert/strict';
 import { readFile } from 'node:fs/promises';
 import { createRequire } from 'node:module';
 import path from 'node:path';
 import { repository } from '../sdk/server.mjs';
 import { summary, test } from '../sdk/suite.mjs';
-import { withBrowser } from './browser.mjs';
+import { attachments } from './attachments.mjs';
+import { notIn, runCases, withBrowser } from './browser.mjs';
 import { eventually, say } from './chatdemo.mjs';
 import { Host } from './host.mjs';
 import { CHANGES, attach, badge, changeOfUser, chatIn, heard, mainPath, row, set, shows, showsNow, visit } from './visit.mjs';
@@ -224,8 +225,8 @@ const tests = {
       const chat = await chatIn(page);
       await say(chat, 'First');
       await chat.waitForSelector('.message.mine[data-state="sent"]');
-      const removed = await page.$('wkim-chat');
-      const [remove, restore] = [() => removed.evaluate((one) => one.remove()), () => removed.evaluate((one) => document.body.append(one))];
+      await page.$eval('wkim-chat', (one) => { window.kept = one; });
+      const [remove, restore] = [() => page.evaluate(() => window.kept.remove()), () => page.evaluate(() => document.body.append(window.kept))];
       await remove();
       await eventually(() => host.connections('gus'), 0);
       await restore();
@@ -354,10 +355,12 @@ for (const [site, ways] of Object.entries({ same: Object.keys(CHANGES), other: [
   for (const how of ways) tests[`nothing of the previous user remains after ${how}, on the ${site} site`] = () => changeOfUser(scene, host[site], how);
 }
 
+for (const what of ['frame it', 'sign it in']) notIn(['webkit'], 'the console and pop-ups', tests[`a page of an origin that is not listed cannot ${what}`]);
+
 try {
   await withBrowser(async (context) => {
     scene.context = context;
-    for (const [name, body] of Object.entries(tests)) if (new RegExp(process.env.ONLY ?? '').test(name)) await test(name, body);
+    await runCases({ ...tests, ...attachments(scene) });
   });
   await test('the node ends in order', async () => assert.deepEqual([await host.node.stop(), await host.node.report()], [0, '']));
 } finally {

@@ -7,8 +7,8 @@ import http from 'node:http';
 import { json } from 'node:stream/consumers';
 import { DEMO, TEXTS } from '../../server/web/chatdemo/texts.en.js';
 import { NOTES } from '../../server/web/chatdemo/texts.notes.js';
-import { summary, test } from '../sdk/suite.mjs';
-import { withBrowser } from './browser.mjs';
+import { summary } from '../sdk/suite.mjs';
+import { notIn, runCases, withBrowser } from './browser.mjs';
 import { eventually, say } from './chatdemo.mjs';
 import { Host } from './host.mjs';
 import { badge, chatIn, heard, row, set, shows, visit } from './visit.mjs';
@@ -329,10 +329,13 @@ const tests = {
   },
 };
 
+notIn(['firefox', 'webkit'], 'a touch screen', tests['on a touch screen, Enter starts a new line']);
+notIn(['webkit'], 'the interception of requests', tests['refusals and failures are told in words for users']);
+
 try {
   await withBrowser(async (opened) => {
     context = opened;
-    for (const [name, body] of Object.entries(tests)) if (new RegExp(process.env.ONLY ?? '').test(name)) await test(name, body);
+    await runCases(tests);
   });
 } finally {
   await Promise.all([host.end(), shop.end()]);

@@ -1,4 +1,4 @@
-// Visits to the pages of host.mjs, and the paths through <wkim-chat> that Chromium and Firefox both take.
+// Visits to the pages of host.mjs, and the paths through <wkim-chat> that several tests take.
 import assert from 'node:assert/strict';
 import { eventually, say, sendFiles, texts } from './chatdemo.mjs';
 
@@ -33,7 +33,8 @@ export async function chatIn(page, element = 'wkim-chat') {
 export async function visit({ context, host }, url, use) {
   const page = await context.newPage();
   const [problems, urls] = [[], []];
-  page.on('pageerror', (error) => problems.push(error.stack));
+  // Firefox reports each connection that a test has refused or cut as an error of the page.
+  page.on('pageerror', ({ stack }) => /^(Firefox can’t establish a connection|The connection to ws:)/.test(stack) || problems.push(stack));
   page.on('console', (line) => /Content.Security.Policy|Trusted ?Type/i.test(line.text()) && problems.push(line.text()));
   page.on('request', (request) => urls.push(request.url()));
   page.on('framenavigated', (frame) => urls.push(frame.url()));
@@ -101,7 +102,7 @@ async function traces() {
 }
 
 /** Those of the words that the tab has anywhere. While a frame or a database is being removed, it returns the error instead. */
-export const remaining = (page, words) => Promise.all(page.frames().map((frame) => frame.evaluate(traces)))
+export const remaining = (page, words) => Promise.resolve(page.frames()).then((frames) => Promise.all(frames.map((frame) => frame.evaluate(traces))))
   .then((all) => words.filter((word) => all.join().includes(word)), String);
 
 /** The ways in which an app's user changes. */
@@ -124,7 +125,7 @@ export async function changeOfUser(scene, origin, how) {
   const words = [uid, received, unsent, draft];
   await host.write('seller', uid, received);
   await host.write('seller', next, 'Welcome');
-  await visit(scene, `${origin}/login/${uid}`, async (page, problems) => {
+  await visit(scene, `${origin}/login/${uid}`, async (page) => {
     await page.goto(host.page(origin, '<wkim-chat token-url="/chat-token" user="seller" offline></wkim-chat>'));
     const chat = await chatIn(page);
     await shows(chat, received);
@@ -148,7 +149,5 @@ export async function changeOfUser(scene, origin, how) {
     await say(await chatIn(page), 'Mine');
     await eventually(() => host.contents('seller', next), ['Welcome', 'Mine']);
     assert.deepEqual([await host.contents('seller', uid), await host.connections(uid)], [[received], 0]);
-    // Firefox reports each connection that this test has refused as an error of the page.
-    problems.push(...problems.splice(0).filter((problem) => !problem.startsWith('Firefox can’t establish a connection to the server at ws:')));
   });
 }

@@ -14,13 +14,18 @@ const ELEMENT = 'element-6066-11e4-a52e-4f735466cecf';
 const KEYS = { Tab: '\ue004', Enter: '\ue006', '\n': '\ue006', Shift: '\ue008', Control: '\ue009', Escape: '\ue00c', Space: ' ',
   ArrowLeft: '\ue012', ArrowUp: '\ue013', ArrowRight: '\ue014', ArrowDown: '\ue015' };
 
-// It runs in the page. As in Playwright, a selector reaches into a shadow root, and may end in :visible or :has-text("...").
+// It runs in the page. As in Playwright, a selector reaches into a shadow root, may end in :visible or :has-text("..."), and may be chained by >>.
 function queryAll(selector) {
-  const [, css, visible, text] = /^(.*?)(:visible)?(?::has-text\("(.*)"\))?$/.exec(selector);
-  const [, outer, inner] = /^([^,]*) (\S+)$/.exec(css) ?? [];
-  const hosts = outer && /^[^()]*$/.test(inner) ? [...document.querySelectorAll(outer)].filter(({ shadowRoot }) => shadowRoot) : [];
-  return [...document.querySelectorAll(css), ...hosts.flatMap(({ shadowRoot }) => [...shadowRoot.querySelectorAll(inner)])]
-    .filter((one) => (!visible || one.checkVisibility({ visibilityProperty: true })) && (!text || one.textContent.includes(text)));
+  const within = (root, css) => {
+    const [, outer, inner] = /^([^,]*) ([^\s()]+)$/.exec(css) ?? [];
+    const hosts = outer ? [...root.querySelectorAll(outer)].filter(({ shadowRoot }) => shadowRoot) : [];
+    return [...root.querySelectorAll(css), ...hosts.flatMap(({ shadowRoot }) => [...shadowRoot.querySelectorAll(inner)])];
+  };
+  return selector.split(' >> ').reduce((roots, step) => {
+    const [, css, visible, text] = /^(.*?)(:visible|visible=true)?(?::has-text\("(.*)"\))?$/.exec(step);
+    return (css ? roots.flatMap((root) => within(root, css)) : roots)
+      .filter((one) => (!visible || one.checkVisibility({ visibilityProperty: true })) && (!text || one.textContent.includes(text)));
+  }, [document]);
 }
 
 class Session {
@@ -109,12 +114,13 @@ class Frame {
   $$eval(selector, work, argument) { return this.run(`(${work})(queryAll(${JSON.stringify(selector)}), argument)`, argument); }
   $eval(selector, work, argument) { return this.run(`(${work})(queryAll(${JSON.stringify(selector)})[0], argument)`, argument); }
   waitForFunction(work, argument) { return eventually(String(work), () => this.evaluate(work, argument), WAIT_MS); }
-  async isVisible(selector) { return !!await this.$(`${selector}:visible`); }
+  async isVisible(selector) { return !!await this.$(`${selector} >> :visible`); }
   textContent(selector) { return this.read(selector, (one) => one.textContent); }
+  innerText(selector) { return this.read(selector, (one) => one.innerText); }
+  innerHTML(selector) { return this.read(selector, (one) => one.innerHTML); }
   inputValue(selector) { return this.read(selector, (one) => one.value); }
   getAttribute(selector, name) { return this.read(selector, (one, key) => one.getAttribute(key), name); }
-  locator(selector) { return locator(async () => this, selector); }
-  getByRole(role) { return this.locator(`[role="${role}"]`); }
+  locator(selector, options) { return locator(async () => this, withText(selector, options)); }
   frameLocator(frame) { return { locator: (selector) => locator(async () => (await this.waitForSelector(frame, { state: 'attached' })).contentFrame(), selector) }; }
 
   async read(selector, work, argument) {
@@ -122,7 +128,7 @@ class Frame {
   }
 
   waitForSelector(selector, { state = 'visible' } = {}) {
-    const wanted = ['attached', 'detached'].includes(state) ? selector : selector.replace(/(:has-text\(.*)?$/, ':visible$&');
+    const wanted = ['attached', 'detached'].includes(state) ? selector : `${selector} >> :visible`;
     return eventually(`${selector} is ${state}`, async () => (['hidden', 'detached'].includes(state) ? !await this.$(wanted) : this.$(wanted)), WAIT_MS);
   }
 
@@ -157,14 +163,17 @@ class Frame {
 
   async descendants() {
     const frames = await this.find("return [...document.querySelectorAll('*')].flatMap((one) => [one, ...one.shadowRoot?.children ?? []]).filter((one) => one.localName === 'iframe');");
-    return Promise.all(frames.map((one) => one.contentFrame()));
+    return frames.map(({ element }) => new Frame(this.session, this, element));
   }
 }
 
+const withText = (selector, { hasText } = {}) => (hasText ? `${selector} >> :has-text("${hasText}")` : selector);
+
 function locator(frameOf, selector) {
-  const all = async (work) => (await frameOf()).$$eval(selector, work);
-  return { count: () => all((found) => found.length), allTextContents: () => all((found) => found.map((one) => one.textContent)),
-    textContent: async () => (await frameOf()).textContent(selector), click: async () => (await frameOf()).click(selector) };
+  const call = (method) => async (...rest) => (await frameOf())[method](selector, ...rest);
+  return { count: () => call('$$eval')((found) => found.length), allTextContents: () => call('$$eval')((found) => found.map((one) => one.textContent)),
+    textContent: call('textContent'), click: call('click'), evaluate: call('read'),
+    locator: (inner, options) => locator(frameOf, `${selector} >> ${withText(inner, options)}`) };
 }
 
 class Page extends Frame {
@@ -176,6 +185,8 @@ class Page extends Frame {
   }
 
   on() {}
+  /** The browser is started without animations, which is all that the tests ask for. */
+  emulateMedia() {}
   goto(url) { return this.navigate('/url', { url }); }
   reload() { return this.navigate('/refresh', {}); }
   goBack() { return this.navigate('/back', {}); }
@@ -207,6 +218,8 @@ class Page extends Frame {
 /** Runs `use` with a fresh WebKitGTK on a screen of its own. Its first window stays empty, and keeps the session alive. */
 export async function withWebKit(use) {
   const [[port], folder] = [await freePorts(1), await fs.mkdtemp(path.join(os.tmpdir(), 'wkim-webkit-'))];
+  await fs.mkdir(path.join(folder, '.config/gtk-3.0'), { recursive: true });
+  await fs.writeFile(path.join(folder, '.config/gtk-3.0/settings.ini'), '[Settings]\ngtk-enable-animations=0\n');
   const driver = spawn('xvfb-run', ['-a', '-s', '-screen 0 1400x1200x24', 'WebKitWebDriver', `--port=${port}`], { stdio: 'ignore', detached: true,
     env: { ...process.env, HOME: folder, TMPDIR: folder, NO_AT_BRIDGE: '1', WEBKIT_DISABLE_COMPOSITING_MODE: '1' } });
   const [ended, session] = [once(driver, 'exit'), Object.assign(new Session(`http://127.0.0.1:${port}`), { folder })];

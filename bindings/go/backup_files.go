@@ -83,7 +83,7 @@ func (n *Node) BackupWith(ctx context.Context, o BackupOptions) (BackupResult, e
 	}
 	return call(ctx, n, request(func(a *arguments) C.int {
 		options := C.wkim_backup_options{size: C.sizeof_wkim_backup_options, dir: a.cString(o.Dir),
-			files: C.int32_t(flag(o.Files)), no_files: C.int32_t(flag(o.NoFiles))}
+			files: C.int32_t(flag(o.Files)), no_files: C.uint32_t(flag(o.NoFiles))}
 		if o.Previous != "" {
 			options.previous = a.cString(o.Previous)
 		}

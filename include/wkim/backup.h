@@ -66,7 +66,7 @@ typedef struct wkim_backup_options {
     int32_t files;     /* of a stream; not 0: its reader saves the attachments too */
     int32_t dedup;     /* of a stream */
     uint32_t lease_ms; /* of a stream */
-    int32_t no_files;  /* not 0: the attachments are left out */
+    uint32_t no_files; /* not 0: the attachments are left out */
 } wkim_backup_options;
 /* As wkim_node_backup. */
 WKIM_API int wkim_node_backup_with(wkim_node *n, const wkim_backup_options *options, wkim_queue *q,
@@ -129,7 +129,7 @@ WKIM_API int wkim_backup_check(const char *dir, wkim_backup *out);
  *
  * The result is the data of a node alone, with any id and as many slots as before; empty nodes
  * may join it.  It is no member of the old cluster: a member that lost its disk needs no backup, it
- * joins again with an empty directory.  Its channels skip sequence numbers, as with wkim_restore. */
+ * joins again with an empty directory.  Its channels skip sequence numbers, as in wkim_restore. */
 WKIM_API int wkim_backup_restore(const char *dir, const char *data_dir, wkim_backup *out);
 
 /* `restoring` is 0 while the backup is only checked.  so_far is borrowed during the call. */

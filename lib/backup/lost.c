@@ -22,32 +22,32 @@
 
 /* ---- the lists ------------------------------------------------------------------------------- */
 
-static const char *const listed_prefixes[] = {
+static const char *const lost_prefixes[] = {
     [WK_FILES_LOST] = "lost-", [WK_FILES_AWAITED] = "awaited-"
 };
 
-static void listed_separate(char *id, char separator)
+static void lost_separate(char *id, char separator)
 {
     id[IM_FILE_CHANNEL_AT - 1] = id[IM_FILE_RANDOM_AT - 1] = separator;
 }
 
 /* A path that is too long becomes empty. */
-static const char *listed_path(char path[PATH_MAX], const char *root, enum wk_file_list list,
-                               const char *id)
+static const char *lost_path(char path[PATH_MAX], const char *root, enum wk_file_list list,
+                             const char *id)
 {
-    const int n = snprintf(path, PATH_MAX, "%s/meta/%s%s", root, listed_prefixes[list], id);
+    const int n = snprintf(path, PATH_MAX, "%s/meta/%s%s", root, lost_prefixes[list], id);
 
     if (n >= PATH_MAX)
         path[0] = '\0';
     else
-        listed_separate(path + n - IM_FILE_ID_BYTES, '-');
+        lost_separate(path + n - IM_FILE_ID_BYTES, '-');
     return path;
 }
 
 int wk_listed_put(const char *root, const struct wk_listed_file *f)
 {
     char path[PATH_MAX];
-    const int fd = open(listed_path(path, root, f->list, f->id),
+    const int fd = open(lost_path(path, root, f->list, f->id),
                         O_WRONLY | O_CREAT | O_CLOEXEC | O_NOFOLLOW, FILE_MODE);
 
     if (fd < 0)
@@ -66,28 +66,28 @@ bool wk_listed_drop(const char *root, enum wk_file_list list, const char *id)
 {
     char path[PATH_MAX];
 
-    return unlink(listed_path(path, root, list, id)) == 0;
+    return unlink(lost_path(path, root, list, id)) == 0;
 }
 
 bool wk_listed_has(const char *root, enum wk_file_list list, const char *id)
 {
     char path[PATH_MAX];
 
-    return wk_folder_has(listed_path(path, root, list, id)) > 0;
+    return wk_folder_has(lost_path(path, root, list, id)) > 0;
 }
 
 /* Returns false if the name is no entry, or has been dropped meanwhile. */
-static bool listed_read(int folder, const char *name, struct wk_listed_file *f)
+static bool lost_read(int folder, const char *name, struct wk_listed_file *f)
 {
     char text[48] = "", *rest;
     struct stat st = {};
-    const size_t skipped = strlen(listed_prefixes[f->list]);
+    const size_t skipped = strlen(lost_prefixes[f->list]);
 
     if (strlen(name) != skipped + IM_FILE_ID_BYTES ||
-        memcmp(name, listed_prefixes[f->list], skipped) != 0)
+        memcmp(name, lost_prefixes[f->list], skipped) != 0)
         return false;
     memcpy(f->id, name + skipped, sizeof(f->id));
-    listed_separate(f->id, '/');
+    lost_separate(f->id, '/');
     const int fd = openat(folder, name, O_RDONLY | O_CLOEXEC | O_NOFOLLOW | O_NONBLOCK);
     const bool is_read = fd >= 0 && fstat(fd, &st) == 0 && read(fd, text, sizeof(text) - 1) >= 0;
 
@@ -113,13 +113,13 @@ int wk_listed_each(const char *root, enum wk_file_list list,
     if (!dir)
         return errno;
     for (const struct dirent *e; (e = wk_folder_next(dir, &error));)
-        if (listed_read(dirfd(dir), e->d_name, &f) && !each(user, &f))
+        if (lost_read(dirfd(dir), e->d_name, &f) && !each(user, &f))
             break;
     closedir(dir);
     return error;
 }
 
-static bool listed_stat(const char *folder, const char *id, struct stat *st)
+static bool lost_stat(const char *folder, const char *id, struct stat *st)
 {
     char path[PATH_MAX];
 
@@ -130,7 +130,7 @@ bool wk_listed_is_intact(const char *folder, const struct wk_listed_file *f)
 {
     struct stat st;
 
-    return listed_stat(folder, f->id, &st) && (!f->bytes || (uint64_t)st.st_size == f->bytes) &&
+    return lost_stat(folder, f->id, &st) && (!f->bytes || (uint64_t)st.st_size == f->bytes) &&
            wk_files_has_intact(folder, f->id);
 }
 
@@ -147,26 +147,26 @@ struct rescue {
 };
 
 /* A file that was only found damaged, and has gone since, may have been deleted on purpose. */
-static bool rescue_is_wanted(const struct rescue *r, const struct wk_listed_file *f)
+static bool lost_is_wanted(const struct rescue *r, const struct wk_listed_file *f)
 {
     struct stat st;
 
-    return (f->bytes || listed_stat(r->root, f->id, &st)) && !wk_listed_is_intact(r->root, f);
+    return (f->bytes || lost_stat(r->root, f->id, &st)) && !wk_listed_is_intact(r->root, f);
 }
 
-static bool rescue_choose(void *user, const struct wk_listed_file *f)
+static bool lost_choose(void *user, const struct wk_listed_file *f)
 {
     struct rescue *r = user;
     struct stat st;
 
-    if (listed_stat(r->backup.root, f->id, &st) && rescue_is_wanted(r, f) &&
+    if (lost_stat(r->backup.root, f->id, &st) && lost_is_wanted(r, f) &&
         wk_listed_is_intact(r->backup.root, f))
         wk_buf_printf(&r->list, "%s %" PRIu64 "\n", f->id, (uint64_t)st.st_size);
     return !r->list.oom;
 }
 
 /* To the copier, the backup has only the chosen files. */
-static int rescue_fetch(void *user, const char *name, uint64_t offset, wkim_slice *bytes)
+static int lost_fetch(void *user, const char *name, uint64_t offset, wkim_slice *bytes)
 {
     struct rescue *r = user;
 
@@ -181,15 +181,15 @@ static int rescue_fetch(void *user, const char *name, uint64_t offset, wkim_slic
     return rc;
 }
 
-static int rescue_each(struct rescue *r, bool (*each)(void *, const struct wk_listed_file *))
+static int lost_each(struct rescue *r, bool (*each)(void *, const struct wk_listed_file *))
 {
     errno = wk_listed_each(r->root, WK_FILES_LOST, each, r);
     return errno ? wk_backup_errno(r->err, r->root) : WKIM_OK;
 }
 
-static int rescue_from_files(struct rescue *r, const char *files)
+static int lost_from_files(struct rescue *r, const char *files)
 {
-    const wkim_backup_copy_options how = { .fetch = rescue_fetch,
+    const wkim_backup_copy_options how = { .fetch = lost_fetch,
                                            .user = r,
                                            .to = r->root,
                                            .reserve = (uint64_t)wkim_config_int(
@@ -198,24 +198,24 @@ static int rescue_from_files(struct rescue *r, const char *files)
     r->has_backup = true;
     r->backup = (struct wk_files_source){ .root = files, .is_saved = true };
     wk_buf_clear(&r->list);
-    const int rc = rescue_each(r, rescue_choose);
+    const int rc = lost_each(r, lost_choose);
 
     if (r->list.oom)
         return wk_fail(r->err, WKIM_ENOMEM, "no memory to list the lost attachments");
     return rc == WKIM_OK && r->list.n ? wk_files_copy_back(&how, &r->result, r->err) : rc;
 }
 
-static int rescue_from_backup(struct rescue *r, const char *dir)
+static int lost_from_backup(struct rescue *r, const char *dir)
 {
     char files[PATH_MAX];
     const int rc = wk_backup_path(files, dir, WK_BACKUP_FILES, r->err);
 
-    return rc == WKIM_OK && wk_folder_has(files) > 0 ? rescue_from_files(r, files) : rc;
+    return rc == WKIM_OK && wk_folder_has(files) > 0 ? lost_from_files(r, files) : rc;
 }
 
 /* `dir` is a backup, a folder of backups, or a folder of saved attachments.  Every intact copy of a
  * file is as good as any other, so the order does not matter. */
-static int rescue_from(struct rescue *r, const char *dir)
+static int lost_from(struct rescue *r, const char *dir)
 {
     char path[PATH_MAX];
     DIR *all = opendir(dir);
@@ -224,30 +224,30 @@ static int rescue_from(struct rescue *r, const char *dir)
 
     if (!all)
         return wk_backup_errno(r->err, dir);
-    int rc = rescue_from_backup(r, dir);
+    int rc = lost_from_backup(r, dir);
 
     for (const struct dirent *e; rc == WKIM_OK && (e = wk_folder_next(all, &error));) {
         has_uploader |= strspn(e->d_name, "0123456789abcdef") == IM_FILE_PART;
         rc = wk_backup_path(path, dir, e->d_name, r->err);
         if (rc == WKIM_OK && e->d_name[0] != '.')
-            rc = rescue_from_backup(r, path);
+            rc = lost_from_backup(r, path);
     }
     closedir(all);
     errno = error;
     if (rc == WKIM_OK && error)
         return wk_backup_errno(r->err, dir);
     if (rc == WKIM_OK && has_uploader)
-        rc = rescue_from_files(r, dir);
+        rc = lost_from_files(r, dir);
     if (rc == WKIM_OK && !r->has_backup)
         return wk_fail(r->err, WKIM_ENOTFOUND, "there is no backup with attachments in %s", dir);
     return rc;
 }
 
-static bool rescue_tell_missing(void *user, const struct wk_listed_file *f)
+static bool lost_tell_missing(void *user, const struct wk_listed_file *f)
 {
     struct rescue *r = user;
 
-    if (!rescue_is_wanted(r, f))
+    if (!lost_is_wanted(r, f))
         return true;
     r->result.missing++;
     if (r->o->missing)
@@ -255,7 +255,7 @@ static bool rescue_tell_missing(void *user, const struct wk_listed_file *f)
     return true;
 }
 
-static int rescue_run(struct rescue *r)
+static int lost_run(struct rescue *r)
 {
     int rc = wk_files_are_in(r->root, r->err);
 
@@ -264,8 +264,8 @@ static int rescue_run(struct rescue *r)
             r->err, WKIM_EIO,
             "%.100s has no subfolder meta. Run this on a host that has files.dir mounted", r->root);
     if (rc > 0)
-        rc = rescue_from(r, r->o->dir);
-    return rc == WKIM_OK ? rescue_each(r, rescue_tell_missing) : rc;
+        rc = lost_from(r, r->o->dir);
+    return rc == WKIM_OK ? lost_each(r, lost_tell_missing) : rc;
 }
 
 int wk_restore_lost(const wkim_restore_options *o)
@@ -278,7 +278,7 @@ int wk_restore_lost(const wkim_restore_options *o)
     char *root = wk_files_root(o->config);
     wkim_error why = {}; /* The callback may make calls that set the thread's error. */
     struct rescue r = { .o = o, .root = root, .result = { .size = sizeof(r.result) }, .err = &why };
-    const int rc = root ? rescue_run(&r) : wk_fail(&why, WKIM_ENOMEM, "out of memory");
+    const int rc = root ? lost_run(&r) : wk_fail(&why, WKIM_ENOMEM, "out of memory");
 
     wk_buf_fini(&r.list);
     wk_buf_fini(&r.answer);

@@ -100,8 +100,8 @@ static uint64_t backup_visit(void *user, const char *id)
     return wk_file_check_one(j->gather.node, id, &j->share);
 }
 
-/* The copier asks for the label of each file that it is about to copy.  It would leave a damaged one
- * out, so the node must know of that too. */
+/* The copier asks for the label of each file that it is about to copy.  It would leave a damaged
+ * one out, so the node must know of that too. */
 static void backup_verify_if_copied(const struct job *j, const char *name)
 {
     char id[IM_FILE_ID_BYTES + 1] = "";

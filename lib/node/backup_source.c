@@ -4,6 +4,7 @@
 #include "cluster/standing.h"
 #include "im/restored.h"
 #include "node/data.h"
+#include "node/files/check.h"
 #include "store/level.h"
 
 #define GOOD_MARK "LAST_BACKUP"
@@ -134,6 +135,7 @@ static void source_note_good(struct wk_snapshots *s, uint64_t unix_ms)
     if (!unix_ms || (unix_ms <= s->good_ms && s->good_ms <= wk_wall_ms()))
         return;
     s->good_ms = unix_ms;
+    wk_file_check_ask(s->node, WK_FILE_PASS_RECORDS); /* Each node has only its own replicas. */
     if (wk_mark_write(s->node->data_dir, GOOD_MARK, &unix_ms, &err) != WKIM_OK)
         wk_log(&s->node->log, WK_LOG_WARN, "node", "backup_time_not_saved", "reason=%s",
                wk_log_quote(quoted, sizeof(quoted), err.text, strlen(err.text)));

@@ -483,7 +483,8 @@ static void checks_lost_files(const wkim_node *n, long long id, json_t *list)
 
     if (lost.files)
         wk_problem_add(list, WK_PROBLEM_ATTACHMENTS_LOST, id, (long long)lost.files,
-                       "node %lld knows of attachments (%lld) that are missing or damaged, such as %s",
+                       "node %lld knows of attachments (%lld) that are missing or damaged, "
+                       "such as %s",
                        id, (long long)lost.files, lost.example);
 }
 

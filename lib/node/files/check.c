@@ -44,7 +44,7 @@ struct wk_file_check {
     struct wk_task task;
     /* These belong to the thread. */
     uint64_t review_at_ms;
-    uint64_t epoch, backup_ms; /* It has seen this restore and this backup. */
+    uint64_t epoch; /* It has seen this restore. */
     struct wk_file_losses counted;
     bool rereads; /* The review reads the listed files even if they have not changed. */
 
@@ -442,29 +442,25 @@ void wk_file_check_ask(wkim_node *n, enum wk_file_pass pass)
     pthread_mutex_unlock(&c->lock);
 }
 
-/* Each node has only its own replicas, so all of them look after a backup and after a restore.
- * They read all files whenever they verify their tables. */
+/* A node looks for its files after a restore, and reads all whenever it verifies its tables. */
 static enum wk_file_pass check_take_pass(struct wk_file_check *c)
 {
     wkim_node *n = c->node;
-    wkim_backup_status backup = WKIM_INIT(wkim_backup_status);
     const uint64_t epoch = im_restored_epoch(n->im);
     const uint64_t verifies_ms = wk_verify_status(n->cluster).started_ms;
 
-    (void)wkim_node_backup_status(n, &backup);
     pthread_mutex_lock(&c->lock);
     if (verifies_ms > c->verified_ms + SAME_PASS_MS) {
         c->verified_ms = verifies_ms;
         c->wanted = WK_FILE_PASS_ALL;
     }
-    if (!c->wanted && (epoch != c->epoch || backup.last_good_ms != c->backup_ms))
+    if (!c->wanted && epoch != c->epoch)
         c->wanted = WK_FILE_PASS_RECORDS;
     const enum wk_file_pass pass = c->running = c->wanted;
 
     c->wanted = WK_FILE_PASS_NONE;
     pthread_mutex_unlock(&c->lock);
     c->epoch = epoch;
-    c->backup_ms = backup.last_good_ms;
     return pass;
 }
 

@@ -164,8 +164,88 @@ class Life(srv.Running, unittest.TestCase):
         self.assertEqual(self.get(unknown)["state"], "unrecorded")
         self.assertEqual([self.ann.call(path, {"file_id": kept})[0] for path in ("/file/get", "/file/delete")], [404, 404])
 
+    def command(self, *words: object) -> str:
+        done = subprocess.run([srv.PROGRAM, *map(str, words), "--config", self.server.config], capture_output=True, text=True, check=False)
+        self.assertIn(done.returncode, (0, 1), done)
+        return done.stdout + done.stderr
+
+    def take_over(self) -> None:
+        """The place has the mark of the former data."""
+        srv.wait_for(lambda: "attachments_waiting" in troubles(self.server))
+        self.command("proceed", "--yes")
+
+    def check_newer_files(self, *flags: object) -> tuple[str, int]:
+        """Returns what the restore has said, and how many files were counted after it."""
+        self.start(deleteAfter="1h")
+        old = self.upload()
+        self.send(old)
+        self.command("backup", "early")
+        recalled, sent_again = self.upload(), self.upload(for_message=True)
+        self.backend.ok("/message/revoke", message_id=self.send(recalled))
+        direct = self.upload(channel_id="bob", channel_type=1)   # The backup does not know this channel.
+        self.server.stop()
+        shutil.rmtree(self.server.root / "data/data")
+        said = self.command("restore", self.server.root / "data/backups/early", *flags)
+        self.server.start()
+        self.take_over()
+        counted = srv.wait_for(lambda: self.metric(r"wkim_files\b"))
+        self.send(recalled, uid="bob")
+        self.send(sent_again)
+        self.assertEqual([self.link(file) for file in (old, recalled, sent_again)], [LINKED, ENDED, LINKED])
+        self.assertEqual(self.link(direct, channel_id="ann", channel_type=1), ENDED)
+        self.assertEqual((self.get(recalled)["state"], self.kept()), ("unrecorded", {old, recalled, sent_again, direct}))
+        self.assertEqual([self.server.post("/file/delete", {"file_id": file})[0] for file in (recalled, direct, old[:-8] + "0" * 8)], [200, 200, 404])
+        self.await_kept({old, sent_again})
+        return said, int(counted)
+
 
 class InFolder(Life):
+    def test_files_that_are_newer_than_a_backup_are_counted_hidden_and_deletable(self) -> None:
+        said, counted = self.check_newer_files()
+        self.assertEqual(("3 attachments (6 bytes) are newer" in said, counted), (True, 4))
+        srv.wait_for(lambda: (self.metric(r"wkim_files\b"), self.metric("wkim_files_bytes")) == (2, 4))
+        self.server.stop()
+        self.assertNotIn("rror", self.command("check-data") + self.command("export", "--out", self.dir / "bundle"))
+
+    def test_a_message_lists_the_files_that_its_payload_hides(self) -> None:
+        self.start(deleteAfter="1s")
+        first, second, third, plain = (self.upload(for_message=True) for _ in range(4))
+        self.send(uid="bob", file_ids=[first])
+        self.assertEqual(self.link(first), HIDDEN)
+        message = self.send(plain, file_ids=[first, second, first])
+        self.assertEqual((self.link(first), self.listed()), (LINKED, [plain, first, second]))
+        self.assertNotIn(first, json.dumps(self.backend.history()))
+        self.change(message, "another secret")
+        self.assertEqual(self.listed(), [first, second])
+        self.ann.ok("/message/update", **ROOM, **edit(message, "a third", 1, file_ids=[second, third]))
+        self.await_kept({second, third})
+        self.assertEqual(self.ann.refusal("/message/update", **ROOM, **edit(message, "a third", 1, file_ids=[third]))[0], 409)
+        self.change(message, "none", 2)
+        other = self.upload()
+        self.backend.ok("/message/update", **edit(self.send(file_ids=[other]), "none", file_ids=[]))
+        self.await_kept({second, third})
+
+        self.server.stop()
+        self.command("export", "--out", self.dir / "bundle")
+        shutil.rmtree(self.server.root / "data/data")
+        self.command("import", self.dir / "bundle")
+        self.server.start()
+        self.take_over()
+        self.assertCountEqual(self.listed(), [second, third])
+        self.backend.ok("/message/revoke", message_id=message)
+        self.await_kept(set())
+
+    def test_wrong_file_ids_store_nothing(self) -> None:
+        self.start()
+        file, direct = self.upload(), self.upload(channel_id="bob", channel_type=1)
+        message = self.send()
+        for ids, cause in (["x"], "file_ids[0] is not"), ([file, direct], "file_ids[1] belongs"), ([file] * 101, "at most 100"):
+            for path, body in ("/message/send", {"from_uid": "ann", "payload": "eA=="}), ("/message/update", edit(message, "x")):
+                status, answer = self.backend.post(path, **body, file_ids=ids)
+                self.assertEqual((status, cause in str(answer)), (400, True), answer)
+        self.assertEqual(self.backend.post("/message/send", from_uid="ann", payload="eA==", file_ids=[file], header={"no_persist": 1})[0], 400)
+        self.assertEqual((len(self.backend.history()), self.get(file)["state"]), (1, "uploaded"))
+
     def test_every_end_of_a_message_ends_its_file(self) -> None:
         self.check_every_end()
         self.assertGreater(self.metric("wkim_files_free_bytes"), 0)
@@ -282,11 +362,7 @@ class InFolder(Life):
         self.await_kept({declared, loose})
 
     def test_a_merged_record_does_not_end_the_file_of_a_message_that_the_export_lacks(self) -> None:
-        def run(*words: object) -> str:
-            done = subprocess.run([srv.PROGRAM, *map(str, words), "--config", self.server.config], capture_output=True, text=True, check=False)
-            self.assertIn(done.returncode, (0, 1), done)
-            return done.stdout + done.stderr
-
+        run = self.command
         self.start(deleteAfter="1s")
         self.send()
         run("backup", "early")
@@ -322,6 +398,9 @@ class InBucket(WithBucket):
 
     def test_a_file_is_deleted_by_its_id(self) -> None:
         self.check_deletion_by_id()
+
+    def test_files_that_are_newer_than_a_backup_are_hidden_and_deletable(self) -> None:
+        self.assertEqual(self.check_newer_files("--skip-seq", 0)[1], 1)
 
     def test_without_the_key_an_erasure_deletes_nothing(self) -> None:
         self.start()

@@ -171,7 +171,7 @@ class Life(srv.Running, unittest.TestCase):
 
     def take_over(self) -> None:
         """The place has the mark of the former data."""
-        srv.wait_for(lambda: "attachments_waiting" in troubles(self.server))
+        srv.eventually(lambda: self.assertIn("attachments_waiting", troubles(self.server)), 10)
         self.command("proceed", "--yes")
 
     def check_newer_files(self, *flags: object) -> tuple[str, int]:

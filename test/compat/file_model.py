@@ -39,6 +39,7 @@ SLOTS, WAIT_S = 6, 120
 # How often a round has each change.
 CHANGES = {"upload": 3, "upload_avatar": 1, "send_new": 14, "send_encrypted": 2, "share_again": 7, "quote": 5, "name_any": 6,
            "name_ended": 3, "edit": 6, "recall": 3, "delete_message": 3, "expire": 2, "trim": 2, "delete_file": 2, "purge": 1, "erase": 1}
+ERASE = "/manager/v1/user/erase"
 SITUATIONS = {*(f"ended by {cause}" for cause in ("an edit", "a recall", "a deletion", "expiry", "retention", "a purge", "an erasure", "its id")),
               "kept by another message", "shared again", "quoted", "named in another chat", "named without a record",
               "named after its end", "forgotten by a restore", "revived by a restore"}
@@ -65,6 +66,7 @@ class World(Case):
         self.groups: list[str] = []
         self.expiring: dict[str, float] = {}   # By file: when a message that the rules have already removed expires.
         self.steps: list[str] = []
+        self.erased: set[str] = set()   # since the backup
         self.epoch, self.has_records = "0", False
         options = {"managerToken": "manager", "files": self.files(), "cluster": {"slotCount": SLOTS}, "storage": {"sync": False},
                    "retention": {"on": seed % 2 == 1, "scanInterval": "1s"}, "defaults": "0.7"}
@@ -265,7 +267,9 @@ class Changes(World):
             self.ok("/file/delete", file_id=name)
             self.rules.end(name, "its id")
         for name in self.pick_files("unrecorded"):
-            self.assertEqual(self.call("/file/delete", {"file_id": name})[0], 404)
+            self.assertEqual(self.call("/file/delete", {"file_id": name})[0], 200 if self.rules.files[name].forgotten else 404)
+            if self.rules.files[name].forgotten:
+                self.rules.end(name, "its id")
 
     def purge(self) -> None:
         group = self.groups.pop(0)
@@ -274,9 +278,13 @@ class Changes(World):
         self.new_group()
 
     def erase(self) -> None:
-        uid, path = self.random.choice(WRITERS), "/manager/v1/user/erase"
-        self.assertEqual(self.call(path, {"uid": uid}, port="manager")[0], 202)
-        srv.wait_for(lambda: self.call(f"{path}?uid={uid}", None, "GET", "manager")[1]["state"] == "done", WAIT_S, "the erasure")
+        uid = self.random.choice(WRITERS)
+        self.assertEqual(self.call(ERASE, {"uid": uid}, port="manager")[0], 202)
+        self.erased.add(uid)
+        self.follow_erasure(uid)
+
+    def follow_erasure(self, uid: str) -> None:
+        srv.wait_for(lambda: self.call(f"{ERASE}?uid={uid}", None, "GET", "manager")[1]["state"] == "done", WAIT_S, "the erasure")
         self.rules.erase(uid)
         for group in self.groups:
             self.ok("/channel/subscriber_add", channel_id=group, channel_type=2, subscribers=[uid])
@@ -339,6 +347,7 @@ class Model(Changes):
         node = next(node for node in self.nodes if node.alive())
         run(ROOT / "server/tools/wkim-backup", self.folder / "backups", "1", "-c", node.config,
             env={**os.environ, "PATH": f"{NEW.parent}:{os.environ['PATH']}"})
+        self.erased.clear()
         self.saved = copy.deepcopy(self.rules), list(self.groups)
 
     def restore(self) -> None:
@@ -347,6 +356,11 @@ class Model(Changes):
         for node in self.nodes:
             node.kill()
             shutil.rmtree(node.root / "data/data")
+        audit = self.nodes[1].root / "data/audit"
+        audit.mkdir(exist_ok=True)
+        for number in 0, 2:
+            for log in self.nodes[number].root.glob("data/audit/actions.jsonl"):
+                shutil.copy(log, audit / f"actions-node{number}.jsonl")
         self.revive()
         command(NEW, self.nodes[1], "restore", backup, "--online", "--skip-seq", "1000")
         self.servers.wait(WAIT_S)
@@ -354,6 +368,8 @@ class Model(Changes):
         command(NEW, self.nodes[1], "proceed", "--yes")   # The former cluster is gone, so this one need not watch for an hour.
         rules, self.groups = self.saved
         self.rules.restore(rules, self.has_bytes_in_backup)
+        for uid in sorted(self.erased):
+            self.follow_erasure(uid)
         response = fetch(self.nodes[0].base + "/conversation/sync", "POST", json.dumps({"uid": READER}), self.nodes[0].headers)
         self.epoch = response.headers["X-WK-Content-Epoch"]
 
@@ -377,6 +393,8 @@ class Model(Changes):
             self.compare_list(chat, self.random.choice(["", *KINDS]))
 
     def compare_file(self, name: str, file: File) -> None:
+        if file.forgotten:   # It has a record while it is being deleted.
+            srv.wait_for(lambda: self.ok("/file/get", file_id=name)["state"] == "unrecorded", WAIT_S, "the end of a deletion")
         state, found = self.rules.state(name), self.ok("/file/get", file_id=name)
         self.assertEqual(found["state"].replace("deleting", "ended").replace("deleted", "ended"), state, (name, file))
         if file.stored:
@@ -384,7 +402,7 @@ class Model(Changes):
         if file.chat not in (*self.groups, DIRECT):
             return
         status, answer = self.call("/file/links", {**self.at(file.chat, READER), "file_ids": [name]})
-        refusal = {"ended": "file_ended", "declared": "channel_not_accessible"}.get(state)
+        refusal = self.rules.refusal(name)
         self.assertEqual((status, answer.get("code")), (403 if refusal else 200, refusal), (name, file, state))
         if state == "declared":
             self.ok("/file/links", **self.at(file.chat, file.uploader), file_ids=[name])

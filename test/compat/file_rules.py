@@ -14,6 +14,7 @@ class File:
     declared: bool = False
     encrypted: bool = False   # Its uploader never writes the id in the clear.
     shared: bool = False      # Several messages have carried it.
+    forgotten: bool = False   # A restore has lost its record.
     ended: bool = False
     stored: bool = True
 
@@ -48,6 +49,14 @@ class Rules:
         if self.carriers(name):
             return "carried"
         return "declared" if file.declared else "uploaded"
+
+    def refusal(self, name: str) -> str | None:
+        """Of a member who asks for a link."""
+        file, upload_seq = self.files[name], int(name[66:78], 16)
+        if file.forgotten:
+            return None if any((message.chat, message.sender) == (file.chat, file.uploader) and message.seq > upload_seq
+                               and name in message.named for message in self.messages.values()) else "file_ended"
+        return {"ended": "file_ended", "declared": "channel_not_accessible"}.get(self.state(name))
 
     def stored(self) -> set[str]:
         return {name for name, file in self.files.items() if file.stored}
@@ -103,11 +112,11 @@ class Rules:
         self.remove([name for name, message in self.messages.items() if message.sender == uid], "an erasure")
 
     def restore(self, saved: "Rules", with_bytes: bool) -> None:
-        """Newer files lose their records, and so stay for good.  Deleted bytes return only if the backup has them."""
+        """Newer files lose their records, and stay until they are deleted by their id.  Deleted bytes return only if the backup has them."""
         for name, file in self.files.items():
             if name not in saved.files:
                 self.seen["forgotten by a restore"] += file.stored
-                file.recorded = file.ended = False
+                file.forgotten, file.recorded, file.ended = file.recorded, False, False
                 continue
             older = saved.files[name]
             self.seen["revived by a restore"] += file.ended and not older.ended

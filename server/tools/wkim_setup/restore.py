@@ -111,7 +111,7 @@ def plan_data(plan: Plan, config: Config, volume: Path, backup: Path) -> None:
 
     plan.add(Phase.PREPARE, "keep the node from starting until the restore has ended", close_gate)
     plan.add(Phase.DATA, f"restore {backup}; what was written after it is lost", fill)
-    plan.closing.append(f"The server is back as of {backup.name}. Users who were erased after that are back too, so erase them again.")
+    plan.closing.append(f"The server is back as of {backup.name}. If this machine has no record of a later erasure, erase that user again.")
 
 
 def choose_backup(plan: Plan, volume: Path, source: Path) -> Path:

@@ -135,7 +135,9 @@ static void proceed_for_attachments(wkim_node *n, wkim_slice confirmed, struct w
 void wk_node_proceed(wkim_node *n, wkim_slice confirmed, struct wk_proceeding *out)
 {
     *out = (struct wk_proceeding){ .text = NOTHING };
-    if (wkim_node_ready(n) && !wk_cluster_is_apart(n->cluster))
+    const bool is_member = !n->control || wk_control_wait(n->control).kind == WK_CONTROL_WAITS_NOT;
+
+    if (is_member && !wk_cluster_is_apart(n->cluster))
         proceed_for_attachments(n, confirmed, out);
     if (out->action)
         return;

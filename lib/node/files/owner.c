@@ -19,44 +19,17 @@
 #include "im/channel/file_records.h"
 #include "im/restored.h"
 #include "node/files/dir.h"
-#include "node/files/objects.h"
+#include "node/files/owner_state.h"
 #include "node/reply.h"
 
 #define MARK_OBJECT "meta/owner"
 #define STARTING_MS 50
 #define LOOK_MS 2000
 #define AWAIT_MS 2000
-#define CONFIRM_MS 30000
-#define STOP_CHECK_MS 100
 /* A bucket that has no mark yet is left alone for so long, unless something is to be deleted. */
 #define BUCKET_REST_MS 60000
 #define FAILURE_SHOWN_AFTER_MS 600000
 #define STEPS_IN_A_ROW 4
-
-struct wk_file_owner {
-    wkim_node *node;
-    uint8_t place; /* enum im_owner_place */
-    struct wk_task task;
-    pthread_mutex_t asking; /* The thread holds it while it calls the node. */
-    _Atomic bool has_signed;
-    /* These belong to the thread. */
-    struct wk_objects bucket;
-    struct im_owner unstored; /* the record below level 9 */
-    uint64_t inode, started_ms, held_id;
-    bool is_moved, was_below_level, has_renewed;
-    struct {
-        uint64_t id, beat, since_ms; /* The cluster had this id when the beat was first read. */
-        uint64_t period_ms;
-    } watch;
-
-    pthread_mutex_t lock; /* It guards what follows. */
-    pthread_cond_t stepped;
-    struct wk_file_ownership shown;
-    uint64_t begun, ended; /* These count the looks. */
-    uint64_t await_until_ms, failing_since_ms;
-    bool is_asked, is_chosen, is_stopped;
-    wkim_error result; /* of the last look, apart from a failed write */
-};
 
 /* ---- the data directory ---------------------------------------------------------------------- */
 
@@ -523,107 +496,6 @@ static void *owner_run(void *arg)
         continue;
     wk_objects_close(&o->bucket);
     return NULL;
-}
-
-/* ---- questions ------------------------------------------------------------------------------- */
-
-struct wk_file_ownership wk_file_ownership(const wkim_node *n)
-{
-    struct wk_file_owner *o = n->file_owner;
-    struct wk_file_ownership shown = { .is_decided = true, .may_create = true };
-
-    if (o) {
-        pthread_mutex_lock(&o->lock);
-        shown = o->shown;
-        pthread_mutex_unlock(&o->lock);
-    }
-    if (im_is_rehearsal(n->im))
-        shown.state = WK_CLAIM_REHEARSAL;
-    return shown;
-}
-
-void wk_file_owner_note_versions(wkim_node *n)
-{
-    pthread_mutex_lock(&n->file_owner->lock);
-    n->file_owner->shown.has_versions = true;
-    pthread_mutex_unlock(&n->file_owner->lock);
-}
-
-bool wk_file_owner_holds_back(const wkim_node *n)
-{
-    const enum wk_claim_state state = wk_file_ownership(n).state;
-
-    return state != WK_CLAIM_UNKNOWN && state != WK_CLAIM_OWNER;
-}
-
-int wk_file_owner_confirm(struct wk_task *t, wkim_error *err)
-{
-    struct wk_file_owner *o = t->node->file_owner;
-    const uint64_t until_ms = wk_now_ms() + CONFIRM_MS;
-
-    if (im_is_rehearsal(t->node->im))
-        return WKIM_EDENIED;
-    if (!o)
-        return WKIM_OK;
-    pthread_mutex_lock(&o->lock);
-    const uint64_t look = o->begun + 1;
-
-    o->is_asked = true;
-    pthread_cond_broadcast(&o->stepped);
-    while (o->ended < look && !o->is_stopped && !t->stop && wk_now_ms() < until_ms)
-        (void)wk_cond_wait_until(&o->stepped, &o->lock, wk_now_ms() + STOP_CHECK_MS);
-    const bool has_looked = o->ended >= look;
-    const enum wk_claim_state state = o->shown.state;
-    const wkim_error result = o->result;
-
-    pthread_mutex_unlock(&o->lock);
-    if (!has_looked)
-        return wk_fail(err, WKIM_EIO, "the mark of the folder or bucket is not read in time");
-    if (result.code != WKIM_OK)
-        return *result.text ? wk_fail(err, WKIM_EIO, "%s", result.text) : WKIM_EAGAIN;
-    if (state == WK_CLAIM_COPY || state == WK_CLAIM_REHEARSAL)
-        return WKIM_EDENIED;
-    return state == WK_CLAIM_OWNER ? WKIM_OK : WKIM_EAGAIN;
-}
-
-int wk_file_owner_admit_upload(const wkim_node *n)
-{
-    const struct wk_file_ownership shown = wk_file_ownership(n);
-
-    if (shown.state == WK_CLAIM_ELSEWHERE)
-        return wk_refuse(WKIM_EBUSY, "the upload is refused: %s is not this cluster's",
-                         shown.is_bucket ? "the bucket" : "the folder at files.dir");
-    if (n->file_owner)
-        n->file_owner->has_signed = true;
-    return WKIM_OK;
-}
-
-const char *wk_file_owner_offer(const wkim_node *n)
-{
-    switch (wk_file_ownership(n).state) {
-    case WK_CLAIM_ELSEWHERE:
-        return "This cluster will keep its attachments in the folder or bucket that this node has "
-               "now, and delete there. That gives up the files that are only in the former one. If "
-               "a volume is not mounted, mount it instead.";
-    case WK_CLAIM_WAITS:
-    case WK_CLAIM_UNPROVEN:
-    case WK_CLAIM_DISPUTED:
-    case WK_CLAIM_COPY:
-        return "This cluster will own the folder or bucket of the attachments, and delete the "
-               "files that have ended here. Any other cluster that uses it loses those files, even "
-               "if its messages carry them. Go on only if this is the cluster that serves users.";
-    default: return NULL;
-    }
-}
-
-void wk_file_owner_choose(wkim_node *n)
-{
-    struct wk_file_owner *o = n->file_owner;
-
-    pthread_mutex_lock(&o->lock);
-    o->is_chosen = o->is_asked = true;
-    pthread_cond_broadcast(&o->stepped);
-    pthread_mutex_unlock(&o->lock);
 }
 
 /* ---- beginning and end ----------------------------------------------------------------------- */

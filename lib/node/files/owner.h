@@ -17,6 +17,8 @@ void wk_file_owner_stop(wkim_node *n);
 void wk_file_owner_end(wkim_node *n);
 void wk_file_owner_free(wkim_node *n);
 
+/* ---- ownership.c ----------------------------------------------------------------------------- */
+
 /* This is what the last look at the mark has found. */
 struct wk_file_ownership {
     enum wk_claim_state state;

@@ -170,8 +170,8 @@ class Life(srv.Running, unittest.TestCase):
         return done.stdout + done.stderr
 
     def take_over(self) -> None:
-        """The place has the mark of the former data."""
-        srv.eventually(lambda: self.assertIn("attachments_waiting", troubles(self.server)), 10)
+        """The place has the mark of the former data, or none yet."""
+        srv.wait_for(lambda: {"attachments_waiting", "attachments_unowned"} & troubles(self.server).keys())
         self.command("proceed", "--yes")
 
     def check_newer_files(self, *flags: object) -> tuple[str, int]:

@@ -335,7 +335,7 @@ const tests = {
         await chat.waitForSelector(shown);
         assert.deepEqual(await chat.$$eval('button, input, textarea, .bubble', (all) => all.filter((one) => one.checkVisibility()
           && (one.getBoundingClientRect().left < 0 || one.getBoundingClientRect().right > 320)).map((one) => one.id || one.className)), []);
-        for (const frame of [page, chat]) assert.equal(await frame.evaluate(() => document.documentElement.scrollWidth), 320);
+        assert.deepEqual([await chat.evaluate(() => document.documentElement.scrollWidth), await page.evaluate(() => document.documentElement.scrollWidth <= innerWidth)], [320, true]);
       };
       await fits(row('seller'));
       await chat.click(row('seller'));

@@ -198,9 +198,11 @@ class Page extends Frame {
     await this.locate();
   }
 
+  /** A window cannot be as narrow as a phone, so the page's root gets that width too. */
   async setViewportSize({ width, height }) {
     const [wider, taller] = await this.evaluate(() => [outerWidth - innerWidth, outerHeight - innerHeight]);
     await this.session.in(this, () => this.session.call('/window/rect', { width: width + wider, height: height + taller }));
+    await this.evaluate((px) => { document.documentElement.style.maxWidth = `${px}px`; }, width);
   }
 
   strike(chords) {

@@ -18,6 +18,7 @@ const RENEWALS_MAX = 2; // in one attempt
 const SILENCES_MAX = 3;
 const RESTARTS_MAX = 2; // A link that the upload fills can make the socket seem dead, again and again.
 const BUFFERED_BYTES = 300_000; // They count as sent while they still wait in the device's buffers.
+const REREAD_MS = 1000;
 const MOVING_MS = 10_000;
 const UNSEEN_BYTES = 3_000_000; // A download that cannot show its progress gets the time for this much on the slowest link.
 
@@ -65,10 +66,14 @@ function refusalOf(response: HttpResponse): ApiError {
   return new ApiError(status, 'upload_failed', why);
 }
 
-/** A browser's handle of a file is void once that has been changed, moved or deleted. `fetch` calls this a network error. */
+/**
+ * A browser's handle of a file is void once that has been changed, moved or deleted. `fetch` calls this a network error.
+ * WebKit also ends a read when the user leaves the page, so only a second failure counts.
+ */
 async function bytesOf(file: FileData): Promise<Uint8Array> {
   try {
-    return new Uint8Array(await answered(readFile(file), SILENCE_MS, (ms) => noAnswer('its method `arrayBuffer`', ms)));
+    const read = readFile(file).catch(() => new Promise((done) => setTimeout(done, REREAD_MS)).then(() => readFile(file)));
+    return new Uint8Array(await answered(read, SILENCE_MS, (ms) => noAnswer('its method `arrayBuffer`', ms)));
   } catch (error) {
     throw new JudgedError(0, `the file cannot be read, and may have been changed or deleted: ${error}`, false);
   }

@@ -3,6 +3,26 @@ import { BLOBS, type BlobStorage, type DeviceStorage } from '../storage.js';
 
 const ITEMS = 'items';
 
+// WebKit freezes a page for the Back button in the middle of a transaction, which then blocks every other page. So such a page
+// gives up its transactions when it is hidden, and begins them anew when it is shown again.
+const running = new Set<IDBTransaction>();
+const givenUp = new WeakSet<IDBTransaction>();
+/** While the page is frozen, this resolves when it no longer is. */
+let thaw: Promise<unknown> | undefined;
+
+function freeze({ persisted }: PageTransitionEvent): void {
+  if (!persisted) return;
+  thaw = new Promise((done) => addEventListener('pageshow', () => done(thaw = undefined), { once: true }));
+  for (const transaction of running) {
+    try {
+      transaction.abort();
+      givenUp.add(transaction);
+    } catch {
+      // It is being committed already.
+    }
+  }
+}
+
 /** A database with one object store, which is opened when it is first needed. */
 class Database {
   private opened?: Promise<IDBDatabase>;
@@ -12,12 +32,16 @@ class Database {
   /** Resolves with the result of `work`'s request, once the transaction is complete. */
   async run<T>(mode: IDBTransactionMode, work: (store: IDBObjectStore) => IDBRequest<T>): Promise<T> {
     try {
-      const transaction = (await (this.opened ??= this.open())).transaction(ITEMS, mode);
+      const database = await (this.opened ??= this.open());
+      if (thaw) return thaw.then(() => this.run(mode, work));
+      const transaction = database.transaction(ITEMS, mode);
       const request = work(transaction.objectStore(ITEMS));
-      return await new Promise((resolve, reject) => {
+      running.add(transaction);
+      return await new Promise<T>((resolve, reject) => {
         transaction.oncomplete = () => resolve(request.result);
         transaction.onabort = () => reject(transaction.error ?? new Error('the transaction was aborted'));
-      });
+      }).finally(() => running.delete(transaction))
+        .catch((error) => (givenUp.has(transaction) ? this.run(mode, work) : Promise.reject(error)));
     } catch (error) {
       this.close(); // A connection can break, as when the user clears the site's data. The next access opens a new one.
       throw error;
@@ -79,6 +103,7 @@ async function update(database: Database, key: string, change: (value?: string) 
 
 /** Keeps the items in the IndexedDB database of this name, and unsent files in "NAME:files". Each is opened when it is first needed. */
 export function indexedDb(name: string = 'wkim'): DeviceStorage {
+  if (typeof addEventListener === 'function') addEventListener('pagehide', freeze, true);
   const texts = new Database(name);
   const blobs: BlobStorage = new Database(`${name}:files`);
   const storage: DeviceStorage = {

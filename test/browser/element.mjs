@@ -356,6 +356,7 @@ for (const [site, ways] of Object.entries({ same: Object.keys(CHANGES), other: [
 }
 
 for (const what of ['frame it', 'sign it in']) notIn(['webkit'], 'the console and pop-ups', tests[`a page of an origin that is not listed cannot ${what}`]);
+notIn(['webkit'], 'a way to look into a frame without moving the focus', tests['the address, history, title, scroll position and focus stay with the app']);
 
 try {
   await withBrowser(async (context) => {

@@ -1,4 +1,4 @@
-// The sign-in and the connection of <wkim-chat> and <wkim-unread> across tabs, in Chromium. ONLY=word runs the tests with that word in their name.
+// The sign-in and the connection of <wkim-chat> and <wkim-unread> across tabs. ONLY=word runs the tests with that word in their name.
 // Playwright keeps every tab visible and none for the Back button, so these tests raise the browser's events for those themselves.
 import assert from 'node:assert/strict';
 import { createECDH, randomBytes } from 'node:crypto';
@@ -9,7 +9,7 @@ import path from 'node:path';
 import { compileScript, parse } from 'vue/compiler-sfc';
 import { freePorts, repository } from '../sdk/server.mjs';
 import { summary, test } from '../sdk/suite.mjs';
-import { withBrowser } from './browser.mjs';
+import { notIn, runCases, withBrowser } from './browser.mjs';
 import { eventually, say } from './chatdemo.mjs';
 import { Host } from './host.mjs';
 import { attach, badge, chatIn, heard, remaining, row, set, shows, showsNow, visit } from './visit.mjs';
@@ -324,7 +324,8 @@ const tests = {
       host.sockets.forEach((socket) => socket.destroy());
       await host.write('seller', 'bea', 'Meanwhile');
       await eventually(shown, '3');
-      assert.deepEqual(page.frames().filter((frame) => frame.url().includes('frame.html')), []);
+      const addresses = await Promise.all((await page.frames()).map((frame) => frame.evaluate(() => location.href)));
+      assert.deepEqual(addresses.filter((address) => address.includes('frame.html')), []);
     });
   },
 
@@ -424,10 +425,12 @@ const tests = {
   },
 };
 
+notIn(['firefox', 'webkit'], 'a way to freeze a tab', tests['many tabs share one connection, also when its holder closes, freezes or hangs']);
+
 try {
   await withBrowser(async (context) => {
     scene.context = context;
-    for (const [name, body] of Object.entries(tests)) if (new RegExp(process.env.ONLY ?? '').test(name)) await test(name, body);
+    await runCases(tests);
   });
   await test('the node ends in order', async () => assert.deepEqual([await host.node.stop(), await host.node.report()], [0, '']));
 } finally {

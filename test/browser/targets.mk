@@ -5,7 +5,7 @@ browser: all web app-packages ## the demo page and <wkim-chat> in a real browser
 	  "sh test/browser/run.sh element.mjs" "sh test/browser/run.sh element_life.mjs" "sh test/browser/run.sh shaping.mjs"
 
 # The element's suites, in the browser $(1).
-element_suites = $(foreach suite,element shaping,"sh test/network.sh env WKIM_BROWSER=$(1) node test/browser/$(suite).mjs")
+element_suites = $(foreach suite,element element_life shaping,"sh test/network.sh env WKIM_BROWSER=$(1) node test/browser/$(suite).mjs")
 
 browser-firefox: server web app-packages ## the suites of <wkim-chat> in Firefox (root)
 	$(call install_deps,$(if $(FIREFOX),,firefox-esr) iproute2)

@@ -205,10 +205,12 @@ class Page extends Frame {
     await this.evaluate((px) => { document.documentElement.style.maxWidth = `${px}px`; }, width);
   }
 
+  /** Going to a frame gives it the focus, so the keys go to the one that was looked at last. */
   strike(chords) {
+    const { current } = this.session;
     const moves = (keys, type) => keys.map((key) => ({ type, value: KEYS[key] ?? key }));
     const actions = chords.flatMap((keys) => [...moves(keys, 'keyDown'), ...moves(keys.toReversed(), 'keyUp')]);
-    return this.session.in(this, () => this.session.call('/actions', { actions: [{ type: 'key', id: 'keyboard', actions }] }));
+    return this.session.in(current?.parent === this ? current : this, () => this.session.call('/actions', { actions: [{ type: 'key', id: 'keyboard', actions }] }));
   }
 
   async close() {
@@ -217,7 +219,7 @@ class Page extends Frame {
   }
 }
 
-/** Runs `use` with a fresh WebKitGTK on a screen of its own. Its first window stays empty, and keeps the session alive. */
+/** Runs `use` with a fresh WebKitGTK on a screen of its own. Its first window sets cookies, and keeps the session alive. */
 export async function withWebKit(use) {
   const [[port], folder] = [await freePorts(1), await fs.mkdtemp(path.join(os.tmpdir(), 'wkim-webkit-'))];
   await fs.mkdir(path.join(folder, '.config/gtk-3.0'), { recursive: true });
@@ -231,6 +233,12 @@ export async function withWebKit(use) {
     session.url += `/session/${sessionId}`;
     const first = new Page(session, await session.call('/window'));
     return await use({
+      async addCookies(cookies) {
+        for (const { url, ...cookie } of cookies) {
+          await first.goto(`${url}/app.css`);
+          await session.in(first, () => session.call('/cookie', { cookie: { path: '/', ...cookie } }));
+        }
+      },
       async newPage() {
         const page = new Page(session, (await session.in(first, () => session.call('/window/new', { type: 'window' }))).handle);
         await page.setViewportSize({ width: 1180, height: 760 });

@@ -20,8 +20,8 @@ struct run {
     uint64_t frames, unsaved_bytes; /* read so far; sent since the checkpoint */
     uint32_t digest;
     bool is_rehearsal;
-    bool closed;   /* this run has left the cluster closed so far */
-    bool finishes; /* it only opens what an earlier run has stored */
+    bool closed;     /* this run has left the cluster closed so far */
+    bool finishes;   /* it only opens what an earlier run has stored */
     bool names_skip; /* its caller has said how many numbers to skip */
 };
 

@@ -261,8 +261,8 @@ static bool links_admit(wkim_slice id, const struct im_file *f, const struct im_
                              wk_slice_eq(r->from_uid, WK_LIT(WKIM_SYSTEM_UID));
 
     if (origin == IM_FROM_USER || origin == IM_FROM_BACKEND) {
-        const bool has_ended = f->state == IM_FILE_ENDED ||
-                               (f->state == IM_FILE_CARRIED && links_have_left(f, ch, r));
+        const bool has_ended =
+            f->state == IM_FILE_ENDED || (f->state == IM_FILE_CARRIED && links_have_left(f, ch, r));
 
         return is_entitled && !has_ended;
     }

@@ -202,8 +202,8 @@ static int files_may_be_stray(const struct im_slot *is, wkim_slice id)
 static int files_judge_stray(const struct reader *r, struct search *s)
 {
     const uint64_t after_upload = im_file_upload_seq(s->id) + 1;
-    const uint64_t visible = r->first_seq > r->messages.bounds.first ? r->first_seq
-                                                                     : r->messages.bounds.first;
+    const uint64_t visible =
+        r->first_seq > r->messages.bounds.first ? r->first_seq : r->messages.bounds.first;
     const int rc = files_find_sent(s, after_upload > visible ? after_upload : visible,
                                    r->messages.bounds.last);
 

@@ -98,6 +98,8 @@ class Single(Containers):
             self.type(block)
             self.assertEqual(self.type("docker exec wkim cat /etc/image"), image)
             self.assert_count(SINGLE, 1)
+        self.assertNotIn("kept", self.type("docker exec wkim wkim-backup /backups 1 2>&1"))
+        self.assertEqual(len(list(self.work.glob("backups/auto-*"))), 1)
 
 
 class Cluster(Containers):

@@ -1,6 +1,5 @@
 /* A backup, on a thread of its own: backup_gather.c supplies the rows, and lib/backup writes them
  * into a file or hands them to the reader of a stream. */
-#include "im/owner.h"
 #include "node/reply.h"
 #include <stdio.h>
 #include <stdlib.h>
@@ -8,6 +7,7 @@
 #include "backup/files.h"
 #include "base/folder.h"
 #include "base/thread.h"
+#include "im/owner.h"
 #include "node/backup_gather.h"
 #include "node/backup_source.h"
 #include "node/data.h"

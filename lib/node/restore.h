@@ -10,6 +10,7 @@
 int wk_restore_call(wkim_node *n, uint32_t slot, uint16_t op, wkim_slice request, wkim_queue *q,
                     uint64_t tag);
 bool wk_node_is_restoring(const wkim_node *n); /* any thread */
+bool wk_node_is_rehearsal(const wkim_node *n); /* likewise */
 
 /* Calls under way, each repeated while its slot is busy or has no leader. */
 struct wk_restore_window {

@@ -1,4 +1,5 @@
 #include "node/restore.h"
+#include "im/owner.h"
 #include "im/restored.h"
 #include "node/node.h"
 #include "node/reply.h"
@@ -9,6 +10,11 @@
 bool wk_node_is_restoring(const wkim_node *n)
 {
     return im_is_restoring(n->im);
+}
+
+bool wk_node_is_rehearsal(const wkim_node *n)
+{
+    return im_is_rehearsal(n->im);
 }
 
 int wk_restore_call(wkim_node *n, uint32_t slot, uint16_t op, wkim_slice request, wkim_queue *q,

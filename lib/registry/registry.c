@@ -7,8 +7,7 @@
 #include "base/clock.h"
 #include "base/error.h"
 #include "base/mem.h"
-#include "im/owner.h"
-#include "node/node.h"
+#include "node/restore.h"
 #include "registry/driver.h"
 
 #define RETRY_MS 1000
@@ -111,7 +110,7 @@ static void *registry_run(void *user)
 
     (void)pthread_setname_np(pthread_self(), "wk-registry");
     /* The registry is the original's, whose nodes would find a rehearsal there. */
-    while (!r->host.loop.stop && !im_is_rehearsal(r->host.node->im)) {
+    while (!r->host.loop.stop && !wk_node_is_rehearsal(r->host.node)) {
         json_t *addresses = json_array();
         wkim_error result = { 0 };
 

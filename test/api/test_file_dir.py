@@ -176,7 +176,7 @@ class Addresses(InFolder):
         self.assertIn("files.publicUrl: has no effect", self.shell(check + "--set files.dir= --set files.publicUrl=https://a.example"))
         self.assertIn("[/path]", self.shell(check + "--set 'files.publicUrl=https://a.example/?b'", 78))
         self.start(s3={})
-        self.assertRegex(self.ann.ask(1)["url"], "^https://s3.example.com/")
+        self.assertRegex(self.ann.ask(1)["url"], "^https://127.0.0.1:1/")
         self.assertFalse(self.folder.exists())
 
 

@@ -1,6 +1,7 @@
 /* What the verdict says about the owner of the folder or bucket (node/files/claim.c). */
-#include "node/files/owner.h"
 #include "node/health/health.h"
+
+#include "node/files/owner.h"
 
 void wk_check_file_owner(const wkim_node *n, long long id, json_t *list)
 {

@@ -259,8 +259,16 @@ class Changes(World):
         chat = self.pick_chat()
         messages = {name: message for name, message in self.rules.messages.items() if message.chat == chat}
         for last in self.random.sample(list(messages.values())[:6], min(1, len(messages))):
-            self.ok("/messages/retention", **self.at(chat, READER), enforce=False, through_seq=last.seq)
-            self.rules.remove([name for name, message in messages.items() if message.seq <= last.seq], "retention")
+            self.trim_through(last)
+
+    def trim_through(self, last: Message) -> None:
+        self.ok("/messages/retention", **self.at(last.chat, READER), enforce=False, through_seq=last.seq)
+        self.rules.remove([name for name, message in self.rules.messages.items() if message.chat == last.chat and message.seq <= last.seq],
+                          "retention")
+
+    def trim_new(self) -> None:
+        """Erasures may have left no file for the other trims."""
+        self.trim_through(self.rules.messages[self.send_new()])
 
     def delete_file(self) -> None:
         for name in self.pick_files("carried", "declared", "uploaded"):
@@ -304,7 +312,7 @@ class Model(Changes):
             self.upgrade()
             for number in range(ROUNDS):
                 self.play_round(backs_up=number == (ROUNDS - 1) // 2)
-            self.compare()
+            self.step("trim_new", "compare")
         except BaseException:
             print(f"WKIM_TEST_SEED={seed} WKIM_TEST_ROUNDS={ROUNDS}, after:", *self.steps)
             raise
@@ -322,7 +330,7 @@ class Model(Changes):
             getattr(self, change)()
 
     def upgrade(self) -> None:
-        """Files get no record at feature level 7.  The first node of this build raises the cluster to 8."""
+        """Files get no record at feature level 7.  The first node of this build raises the cluster to 8, and `upgrade` to 9."""
         self.step(*["new_group"] * 3, *["send_new"] * 6, "upload", "upload_avatar", "send_encrypted", "name_any")
         self.of_level_7 = self.rules.stored()
         for node in self.nodes:
@@ -330,6 +338,7 @@ class Model(Changes):
             srv.wait_for(lambda: all(one.post("/file/list", self.at(DIRECT, READER))[0] == 200 for one in self.nodes), WAIT_S)
             self.has_records = True
             self.step("send_new", "name_any", "recall")
+        srv.eventually(lambda: command(NEW, self.nodes[0], "upgrade"), WAIT_S)
         self.step(*["send_new"] * 6)
 
     def play_round(self, backs_up: bool) -> None:

@@ -45,7 +45,7 @@ import client_api
 import pushed
 from disks import MIB, Disk
 from feed import Sink
-from file_store import fetch, troubles, troubles
+from file_store import fetch, troubles
 from programs import Postgres
 from receiver import Receiver
 from test_erased_streams import Answer

@@ -14,7 +14,7 @@ import { eventually, say } from './chatdemo.mjs';
 import { Host } from './host.mjs';
 import { attach, badge, chatIn, heard, remaining, row, set, shows, showsNow, visit } from './visit.mjs';
 
-const TABS = Number(process.env.TABS ?? 20);
+const TABS = Number(process.env.TABS ?? 11); // One more than a user's connections. make perf-element has twenty.
 const pushed = [];
 const [pushPort] = await freePorts(1);
 const pusher = http.createServer(async (request, response) => {
@@ -354,7 +354,6 @@ const tests = {
     const url = host.page(host.same, `${BADGE}${CHAT}<wkim-chat token-url="/chat-token" user="courier" id="popup" class="gone"></wkim-chat>`);
     await scene.context.addCookies([{ name: 'user', value: 'max', url: host.same, httpOnly: true }]);
     const [pages, lines] = [[], []];
-    host.forwarded = [];
     // The last tab is in front, and all of them count a message for the closed pop-up.
     const works = async (text) => {
       await say(await chatIn(pages.at(-1)), text);
@@ -373,6 +372,11 @@ const tests = {
       }
       await works('With all tabs');
       await eventually(() => host.connections('max'), 1);
+      host.forwarded = [];
+      await works('Once more');
+      // A resting pop-up may still be drawn meanwhile, but no resting chat follows the messages.
+      const fetches = host.forwarded.filter(({ url: route }) => /conversations?\/(unread|list)|route/.test(route));
+      assert.ok(fetches.length <= 2, `two messages have caused ${fetches.map((one) => one.url)}`);
       const takeOver = async (text) => {
         await hide(pages.at(-1), false);
         await works(text);

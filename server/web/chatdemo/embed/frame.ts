@@ -15,6 +15,7 @@ import { shareSockets, takeWire } from './socket.js';
 import settings from 'wkim-config';
 
 const AUTH_FAIL = 2;
+const LATE_MS = 3000;
 const base = new URL('..', location.href).href;
 const config = { ...settings, client_api_url: base, client_api_port: true, backend_url: '' };
 const screen = new Screen((message) => post({ type: 'refused', code: 'chat_refused', message }));
@@ -101,12 +102,13 @@ function connect(): void {
   for (const cause of ['list', 'link', 'ready', 'people', 'messages']) next.addEventListener(cause, () => queueMicrotask(() => observe(next)));
   next.start();
   pace();
+  setTimeout(() => pace(!document.hidden), LATE_MS);
 }
 
-/** A browser may restore many tabs at once. Those in the background load no messages until they are looked at. */
-function pace(): void {
+// Drawing a chat takes a dozen of the user's requests. So one that rests is drawn late, and in a background tab not at all.
+function pace(isLate = false): void {
   store?.connection.pace(state);
-  if (!store || isDrawn || (state.isResting && document.hidden)) return;
+  if (!store || isDrawn || (state.isResting && !isLate)) return;
   isDrawn = true;
   screen.use(store);
 }

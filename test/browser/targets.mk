@@ -17,6 +17,7 @@ browser-webkit: server web app-packages ## the suites of <wkim-chat> in WebKitGT
 	@sh test/browser/run.sh --version >/dev/null
 	@sh test/suites.sh $(call element_suites,webkit)
 
-perf-element: server web ## the bytes that <wkim-chat> loads at a first and a second visit
+perf-element: server web ## the bytes that <wkim-chat> loads at a first and a second visit, and twenty tabs
 	$(call install_deps,$(DEPS_BROWSER))
 	@sh test/browser/run.sh bench_element.mjs
+	@TABS=20 ONLY='many tabs' sh test/browser/run.sh element_life.mjs

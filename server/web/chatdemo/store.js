@@ -116,7 +116,7 @@ export class Store extends EventTarget {
     if (this.robot) await robotUid();
     if (this.robot && this.robot !== this.uid) this.conversation(this.robot, PERSON);
     this.people.look();
-    this.attempt(this.directory.readBlocked());
+    this.directory.readBlocked().catch((error) => error.temporary || this.problem(error));
     this.ready = true;
     this.emit('ready');
   }

@@ -103,7 +103,10 @@ static void what_was_acknowledged_is_restored_while_more_is_written(void **state
         send_number(&t, i, NULL);
     wkim_reply *r = take_reply(t.q);
     assert_string_equal(wkim_reply_error(r), "");
-    assert_int_equal(wkim_backup_restore(dir, data, &found), WKIM_OK);
+    const wkim_restore_options dense = {
+        .size = sizeof(dense), .dir = dir, .data_dir = data, .skip_seq = WKIM_SKIP_SEQ_NONE
+    };
+    assert_int_equal(wkim_restore(&dense, &found), WKIM_OK);
     assert_memory_equal(&found, wkim_reply_backup(r), sizeof(found));
     wkim_reply_free(r);
     assert_int_equal(stat(file, &st), 0);

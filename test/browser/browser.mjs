@@ -1,5 +1,5 @@
 // A headless browser that talks to nobody on its own. WKIM_BROWSER chooses it: chromium, which is the default, firefox or webkit.
-import { mkdtemp, rm } from 'node:fs/promises';
+import { mkdir, mkdtemp, rm, writeFile } from 'node:fs/promises';
 import os from 'node:os';
 import path from 'node:path';
 import { chromium, firefox } from 'playwright-core';
@@ -10,10 +10,14 @@ const WAIT_MS = 45000;
 const VIEWPORT = { width: 1180, height: 760 };
 export const BROWSER = process.env.WKIM_BROWSER ?? 'chromium';
 
-async function withChromium(use) {
+export async function withChromium(use, preferences) {
   const profile = await mkdtemp(path.join(os.tmpdir(), 'wkim-chromium-'));
   let context;
   try {
+    if (preferences) {
+      await mkdir(path.join(profile, 'Default'));
+      await writeFile(path.join(profile, 'Default/Preferences'), JSON.stringify(preferences));
+    }
     context = await chromium.launchPersistentContext(profile, {
       executablePath: process.env.CHROMIUM ?? '/usr/bin/chromium',
       headless: true,

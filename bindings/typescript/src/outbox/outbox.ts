@@ -163,10 +163,10 @@ export class Outbox {
     return !this.items.cleared && hasRow && !this.uploadsAlone(no);
   }
 
-  /** Whether it can also if the page goes now. */
+  /** Whether it can also if the page goes now. A page cannot tell a reload from the end of its tab. */
   outlastsPage(unsent: Unsent): boolean {
     const no = unsent.packet.clientMsgNo;
-    return this.holds(unsent) && !this.files.isSaving(no) && (this.isShared(no) || !!this.store);
+    return this.holds(unsent) && !this.files.isSaving(no) && (this.isShared(no) || !!this.store?.outlastsTab);
   }
 
   /** Refreshes, and resolves with whether this tab may send the message now. */

@@ -52,6 +52,15 @@ export class StoreShelf implements Shelf {
 
   constructor(private readonly context: Context, readonly place: Store, private readonly scope: string) {}
 
+  /** Any other store may be the tab's `sessionStorage`, or may write too late. */
+  get outlastsTab(): boolean {
+    try {
+      return this.place === localStorage;
+    } catch {
+      return false; // It is missing or forbidden.
+    }
+  }
+
   update(merge: Merge): Promise<boolean> {
     return this.access(async () => {
       const stored = await this.read();

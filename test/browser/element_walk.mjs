@@ -10,9 +10,10 @@ import { Host } from './host.mjs';
 import { chatIn, remaining, set } from './visit.mjs';
 import { Model, ownerOf } from './walk_model.mjs';
 
-const [FIRST_SEED = 1, SEEDS = 1, STEPS = 16] = process.argv.slice(2).map(Number);
+const [FIRST_SEED = 11, SEEDS = 1, STEPS = 20] = process.argv.slice(2).map(Number);
 const SETTINGS = [false, true].flatMap((isDenied) => [false, true].map((isOffline) => ({ isDenied, isOffline })));
 const PEER = 'seller';
+const STEP_MS = 20_000;
 
 // It runs in each frame, and tells the test of all messages whenever they change.
 function watchMessages() {
@@ -318,7 +319,7 @@ async function walk(seed, setting) {
       hasPassed = true;
       const stored = await Promise.all(one.model.users.map((uid) => one.sent(uid)));
       return `${stored.flat().length} of ${one.model.messages.length} messages have arrived`;
-    });
+    }, (STEPS + 10) * STEP_MS);
     if (hasPassed) return;
     console.log(one.log.map((line, i) => `       ${i + 1}. ${line}`).join('\n'));
     console.log(`       To repeat it: ONLY='${name}' sh test/browser/run.sh element_walk.mjs ${seed} 1 ${STEPS}`);

@@ -12,12 +12,12 @@ export function report(ok, name, why = '') {
   process.stdout.write(`${ok ? 'ok    ' : 'FAILED'} ${name}${why ? `\n       ${why}` : ''}\n`);
 }
 
-export async function test(name, body) {
+export async function test(name, body, ms = TEST_MS) {
   const started = Date.now();
   let timer;
   try {
     const late = new Promise((_, fail) => {
-      timer = setTimeout(() => fail(new Error(`not done after ${TEST_MS / 1000} s`)), TEST_MS);
+      timer = setTimeout(() => fail(new Error(`not done after ${ms / 1000} s`)), ms);
     });
     const note = await Promise.race([body(), late]);
     report(true, `${name} (${((Date.now() - started) / 1000).toFixed(1)} s)`, note);

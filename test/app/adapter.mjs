@@ -143,7 +143,7 @@ try {
       await server.stop();
       server.options.rootDir += '-restored';
       await server.configure();
-      execFileSync(server.binary, ['restore', dir, '--config', server.config], { stdio: 'pipe' });
+      execFileSync(server.binary, ['restore', dir, '--config', server.config, '--skip-seq', '0'], { stdio: 'pipe' });
       await server.start();
     });
     same(dan.sdk.conversationManager.conversations.map((c) => [c.channel.channelID, c.unread]), [['eve', 1]]);

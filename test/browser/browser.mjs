@@ -35,12 +35,23 @@ export async function withChromium(use, preferences) {
   }
 }
 
+// Playwright sends each context a command for emulated media that Firefox ESR lacks, and has no option to leave it out.
+// The tests emulate only reduced motion, which a preference gives.
+function omitEmulatedMedia(browser) {
+  const sessions = Object.getPrototypeOf(browser._connection.toImpl(browser)._browserSession);
+  const { send } = sessions;
+  sessions.send = function sendKnown(method, ...rest) {
+    return method === 'emulation.setMediaFeaturesOverride' ? Promise.resolve({}) : send.call(this, method, ...rest);
+  };
+}
+
 // An installed Firefox, which is driven through WebDriver BiDi. A frame's storage is partitioned, as users have it.
 // The frame shares its page's process, because WebDriver's clicks reach no other.
 export async function withFirefox(use, preferences) {
   const browser = await firefox.launch({ channel: 'moz-firefox', executablePath: process.env.FIREFOX ?? '/usr/bin/firefox-esr',
-    firefoxUserPrefs: { 'network.cookie.cookieBehavior': 5, 'fission.webContentIsolationStrategy': 0, ...preferences } });
+    firefoxUserPrefs: { 'network.cookie.cookieBehavior': 5, 'fission.webContentIsolationStrategy': 0, 'ui.prefersReducedMotion': 1, ...preferences } });
   try {
+    omitEmulatedMedia(browser);
     const context = await browser.newContext({ viewport: VIEWPORT });
     context.setDefaultTimeout(WAIT_MS);
     return await use(context);

@@ -136,7 +136,7 @@ const tests = {
       for (const chat of [cleo, dirk]) await shows(chat, 'Left', 'Right');
       assert.deepEqual(await Promise.all([cleo, dirk].map((chat) => chat.textContent('.mine .text'))), ['Left', 'Right']);
       assert.notEqual(await cleo.$eval('.text', (text) => getComputedStyle(text).color), 'rgb(1, 2, 3)');
-      assert.deepEqual(await page.evaluate(() => [Object.keys(window).filter((name) => !window.before.includes(name)),
+      assert.deepEqual(await page.evaluate(() => [Object.keys(window).filter((name) => !window.before.includes(name) && !name.startsWith('__pw_')),
         document.styleSheets.length + document.adoptedStyleSheets.length, getComputedStyle(document.querySelector('p')).display]), [['before'], 2, 'block']);
     }, host.same);
   },

@@ -448,6 +448,13 @@ class Threads(Folder):
             self.assertRaisesRegex(wkim.Error, "EEXIST", node.backup, saved)
         self.assertRaisesRegex(wkim.Error, "EEXIST", wkim.restore, saved, data)
 
+    def test_a_rehearsal_makes_no_backups(self):
+        with wkim.sync.Node(self.data + "/data") as node:
+            node.backup(self.data + "/saved")
+        wkim.restore(self.data + "/saved", self.data + "/trial", rehearsal=True)
+        with wkim.sync.Node(self.data + "/trial") as node:
+            self.assertRaisesRegex(wkim.Error, "a rehearsal makes no backups", node.backup, self.data + "/again")
+
     def test_a_backup_stream_counts_when_it_is_read_to_its_end(self):
         with wkim.sync.Node(self.data + "/data") as node:
             for _ in node.backup_stream(dedup=True):

@@ -147,7 +147,7 @@ export class Screen {
     this.clear();
     const { views } = this;
     if (!site.staysInChat) {
-      views.side = sidebar({ store, onOpen: (id: string, type: number) => this.choose(store, { id, type }), onSignOut: undefined, onRedraw: undefined });
+      views.side = sidebar({ store, onOpen: (id: string, type: number) => this.choose(store, { id, type }), onSignOut: undefined });
     }
     this.root.append(h('main', { class: views.side ? 'chat' : 'chat watching' }, views.side?.node, this.pane));
     this.show(store, chat);

@@ -40,6 +40,8 @@ int wk_backup_file_write(struct wk_backup_file *f, wkim_error *err); /* f->frame
 int wk_backup_file_read(struct wk_backup_file *f, wkim_error *err);  /* into f->frame */
 int wk_backup_file_damaged(const struct wk_backup_file *f, wkim_error *err); /* WKIM_ECORRUPT */
 
+/* Only the nodes of a cluster make files that belong into one backup. */
+bool wk_backup_head_same_cluster(const struct wk_backup_head *x, const struct wk_backup_head *y);
 int wk_backup_check_space(int fd, uint64_t bytes, uint64_t reserve, wkim_error *err);
 int wk_backup_errno(wkim_error *err, const char *path); /* errno as code and text */
 int wk_backup_path(char out[PATH_MAX], const char *dir, const char *name, wkim_error *err);

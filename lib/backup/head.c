@@ -40,6 +40,11 @@ bool wk_backup_head_same_source(const struct wk_backup_head *x, const struct wk_
            memcmp(x->cluster, y->cluster, sizeof(x->cluster)) == 0;
 }
 
+bool wk_backup_head_same_cluster(const struct wk_backup_head *x, const struct wk_backup_head *y)
+{
+    return head_source(x) == OF_CLUSTER && wk_backup_head_same_source(x, y);
+}
+
 /* A cluster keeps its id for good.  That of a node alone is missing in older backups, and ends when
  * the node grows into a cluster.  There, a log that has become shorter shows other data. */
 bool wk_backup_head_continues(const struct wk_backup_head *newer,

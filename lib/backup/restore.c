@@ -86,7 +86,7 @@ static int restore_compare_head(struct restore *r)
 
     if (all->slot_count == 0)
         *all = *h;
-    else if (h->slot_count != all->slot_count || !wk_backup_head_same_source(h, all))
+    else if (h->slot_count != all->slot_count || !wk_backup_head_same_cluster(h, all))
         return wk_fail(r->err, WKIM_EINVAL, "%s is of another cluster than the files beside it",
                        r->file.path);
     if (h->level > all->level)

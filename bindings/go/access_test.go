@@ -30,7 +30,7 @@ func TestAViewerSeesNothingFromBeforeTheJoin(t *testing.T) {
 
 func TestTokensAndAttachments(t *testing.T) {
 	ctx, node := startWith(t, wkim.Options{Config: map[string]string{"tokenAuthOn": "true", "files.s3.bucket": "chat",
-		"files.s3.publicUrl": "https://s3.example.com", "files.s3.accessKey": "a", "files.s3.secretKey": "s"}})
+		"files.s3.publicUrl": "https://127.0.0.1:1", "files.s3.accessKey": "a", "files.s3.secretKey": "s"}})
 	ann := node.Viewer("ann")
 	must(t, node.SetToken(ctx, "ann", "apple", 1))
 	must(t, ann.CheckToken(ctx, "apple", 1))

@@ -8,7 +8,7 @@ import (
 
 func TestProfilesAvatarsAndReports(t *testing.T) {
 	ctx, node := startWith(t, wkim.Options{Config: map[string]string{"files.s3.bucket": "chat",
-		"files.s3.publicUrl": "https://s3.example.com", "files.s3.accessKey": "a", "files.s3.secretKey": "s"}})
+		"files.s3.publicUrl": "https://127.0.0.1:1", "files.s3.accessKey": "a", "files.s3.secretKey": "s"}})
 	ann, me := node.People("ann"), wkim.Person("ann")
 	file := ok(ann.AvatarUpload(ctx, 3, "image/png"))
 	same(t, ok(node.People("bob").AvatarLinks(ctx, file.ID))[0].ID, file.ID)

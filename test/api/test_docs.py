@@ -92,7 +92,7 @@ class Docs(srv.Running, unittest.TestCase):
         self.server = self.serve({
             "mode": "debug", "api": {"debug": True, "metrics": True}, "auth": {"users": ["admin:pwd:*"]},
             "feed": {"on": True},
-            "files": {"s3": {"publicUrl": "https://s3.example.com", "bucket": "chat", "accessKey": "a", "secretKey": "s"}},
+            "files": {"s3": {"publicUrl": "https://127.0.0.1:1", "bucket": "chat", "accessKey": "a", "secretKey": "s"}},
             "webhook": {"httpAddr": "http://127.0.0.1:%d/hook" % self.hook.port, "focusEvents": ["msg.notify"],
                         "msgNotifyEventPushInterval": "20ms", "msgNotifyEventRetryMaxCount": 1},
             "search": {"on": True}})

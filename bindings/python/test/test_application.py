@@ -93,7 +93,7 @@ class Calls(Folder):
         self.assertEqual(refused.exception.refusal, "channel_not_accessible")
 
     def test_tokens_and_attachments(self):
-        s3 = {"publicUrl": "https://s3.example.com", "bucket": "chat", "accessKey": "a", "secretKey": "s"}
+        s3 = {"publicUrl": "https://127.0.0.1:1", "bucket": "chat", "accessKey": "a", "secretKey": "s"}
         config = {**SMALL, "tokenAuthOn": True, **{"files.s3." + key: value for key, value in s3.items()}}
         with wkim.sync.Node(self.data + "/files", config) as node:
             node.token_set("ann", "apple")

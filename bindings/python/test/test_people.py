@@ -6,7 +6,7 @@ import wkim
 from test_remote import Served
 from wkim.client import SyncClient
 
-FILES = {"files.s3.publicUrl": "https://s3.example.com", "files.s3.bucket": "chat", "files.s3.accessKey": "a",
+FILES = {"files.s3.publicUrl": "https://127.0.0.1:1", "files.s3.bucket": "chat", "files.s3.accessKey": "a",
          "files.s3.secretKey": "s"}
 
 

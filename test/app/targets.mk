@@ -24,7 +24,7 @@ app: server web app-packages s3-tools ## the adapter with both SDKs; the demo th
 	  "sh test/network.sh node test/app/requests.mjs" "sh test/network.sh python3 test/perf/test_app_user.py" \
 	  "sh test/network.sh node test/app/offline.mjs" "sh test/network.sh node test/app/package.mjs"
 
-app-long: server web app-packages ## the demo on a chat of 100,000 messages, more random walks of the timeline, and 5,000 viewers (root)
+app-long: server web app-packages ## the demo on a chat of 100,000 messages, more random walks of the timeline and the element, and 5,000 viewers (root)
 	$(call install_deps,$(DEPS_BROWSER))
 	@sh test/sdk/npm.sh
 	@sh test/browser/run.sh --version >/dev/null
@@ -32,6 +32,7 @@ app-long: server web app-packages ## the demo on a chat of 100,000 messages, mor
 	  "sh test/network.sh env SEEDS=10 STEPS=150 node test/app/timeline.mjs" \
 	  "sh test/network.sh env SEEDS=10 STEPS=150 node test/app/unread.mjs" \
 	  "sh test/network.sh env SEEDS=20 STEPS=60 ONLY=model node test/app/offline.mjs" \
+	  "sh test/network.sh node test/browser/element_walk.mjs 1 5 40" \
 	  "sh test/network.sh node test/app/demo.mjs folder" \
 	  "sh test/network.sh env VIEWERS=5000 node test/app/crowd.mjs"
 

@@ -10,7 +10,8 @@ import { Host } from './host.mjs';
 import { chatIn, remaining, set } from './visit.mjs';
 import { Model, ownerOf } from './walk_model.mjs';
 
-const [FIRST_SEED = 11, SEEDS = 1, STEPS = 20] = process.argv.slice(2).map(Number);
+// The default seed has every kind of step, and closes a tab whose message has not reached the disk.
+const [FIRST_SEED = 27, SEEDS = 1, STEPS = 20] = process.argv.slice(2).map(Number);
 const SETTINGS = [false, true].flatMap((isDenied) => [false, true].map((isOffline) => ({ isDenied, isOffline })));
 const PEER = 'seller';
 const STEP_MS = 20_000;

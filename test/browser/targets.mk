@@ -2,7 +2,8 @@
 browser: all web app-packages ## the demo page and <wkim-chat> in a real browser
 	$(call install_deps,$(DEPS_BROWSER) $(DEPS_WEB))
 	@sh test/suites.sh "sh test/browser/run.sh" "sh test/network.sh sh test/browser/first.sh" "sh test/network.sh sh test/browser/dev.sh" \
-	  "sh test/browser/run.sh element.mjs" "sh test/browser/run.sh element_life.mjs" "sh test/browser/run.sh shaping.mjs"
+	  "sh test/browser/run.sh element.mjs" "sh test/browser/run.sh element_life.mjs" "sh test/browser/run.sh shaping.mjs" \
+	  "sh test/browser/run.sh element_walk.mjs"
 
 # The element's suites, in the browser $(1).
 element_suites = $(foreach suite,element element_life shaping,"sh test/network.sh env WKIM_BROWSER=$(1) node test/browser/$(suite).mjs")

@@ -377,20 +377,25 @@ const tests = {
       // A resting pop-up may still be drawn meanwhile, but no resting chat follows the messages.
       const fetches = host.forwarded.filter(({ url: route }) => /conversations?\/(unread|list)|route/.test(route));
       assert.ok(fetches.length <= 2, `two messages have caused ${fetches.map((one) => one.url)}`);
-      const takeOver = async (text) => {
+      // Playwright keeps a tab from being frozen, so the debugger stops it.
+      const stop = async (page) => {
+        const session = await scene.context.newCDPSession(page);
+        const paused = new Promise((done) => { session.once('Debugger.paused', done); });
+        for (const command of ['Debugger.enable', 'Debugger.pause']) await session.send(command);
+        await paused; // The elements' timers run the next statement.
+      };
+      const ends = {
+        'After a close': (page) => page.close(),
+        'After a freeze': (page) => page.evaluate(() => document.dispatchEvent(new Event('freeze'))).then(() => stop(page)),
+        'After a hang': stop, // This one says nothing, and has last claimed to be visible.
+      };
+      for (const [text, end] of Object.entries(ends)) {
+        const sockets = host.socketsOpened;
+        await end(pages.pop());
         await hide(pages.at(-1), false);
         await works(text);
-      };
-      await pages.pop().close();
-      await takeOver('After a close');
-      const frozen = pages.pop();
-      await (await scene.context.newCDPSession(frozen)).send('Page.setWebLifecycleState', { state: 'frozen' });
-      await takeOver('After a freeze');
-      // This one says nothing, and still claims to be visible.
-      const debugging = await scene.context.newCDPSession(pages.pop());
-      for (const command of ['Debugger.enable', 'Debugger.pause']) await debugging.send(command);
-      await takeOver('After a hang');
-      await debugging.send('Debugger.resume');
+        assert.ok(host.socketsOpened > sockets, `${text}, no other tab has connected`);
+      }
       assert.deepEqual(host.forwarded.filter(({ status }) => status === 429), []);
       assert.deepEqual((await Promise.all(pages.flatMap((page) => [heard(page, 'error'), heard(page, 'error', 'popup')]))).flat(), []);
     } finally {

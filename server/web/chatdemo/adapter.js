@@ -11,7 +11,7 @@ const [AUTH_FAIL, BANNED] = [2, 19];
 const NO_RECEIPTS = 422; // in very large groups
 const [PREVIEW_BYTES, PAGE_BYTES] = [1024, 65536]; // A long message must not hold up the list, or a chat, on a slow link.
 const FILES_PAGE = 30;
-const [LOADING_MS, HELP_MS] = [10_000, 20_000];
+const HELP_MS = 20_000;
 
 const channelOf = (c) => new sdk.Channel(c.id, c.type);
 const chatOf = (channel) => ({ id: channel.channelID, type: channel.channelType });
@@ -88,8 +88,9 @@ export class Link {
     for (const marker of this.markers) marker();
     this.isNeeded = isSending && (this.isNeeded || !this.rests);
     const rests = sight.isResting && !this.isNeeded;
-    // What waits at the start was left by an earlier page. Later, it is usually another tab's, which sends it itself.
-    if (rests && isSending) this.helping ??= setTimeout(() => this.wake(), performance.now() < LOADING_MS ? 0 : HELP_MS * (1 + Math.random()));
+    // What is older than this page was probably left by an earlier one. Anything else is another tab's, which sends it itself.
+    const isLeft = this.chat.unsent().some(({ status, timestamp }) => status === sdk.MessageStatus.Wait && timestamp * 1000 < performance.timeOrigin);
+    if (rests && isSending) this.helping ??= setTimeout(() => this.wake(), isLeft ? 0 : HELP_MS * (1 + Math.random()));
     else this.helping = void clearTimeout(this.helping);
     if (rests === this.rests || this.ended) return;
     this.rests = rests;

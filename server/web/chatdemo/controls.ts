@@ -87,6 +87,7 @@ export function formDialog({ id, title, verb, danger, submit }: Form, ...fields:
       dialog.close();
     } catch (failure) {
       error.textContent = errorText(failure);
+      error.scrollIntoView({ block: 'nearest' }); // In a long form it may lie behind the buttons.
     }
     button.disabled = false;
   };

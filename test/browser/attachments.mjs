@@ -181,7 +181,9 @@ export function withoutCanvas(scene) {
     await chat.setInputFiles('#avatar-file', fileOf('me.png', 'image/png', tagged.png(pixels, 1)));
     await chat.waitForSelector('dialog canvas');
     await chat.click('dialog:has(canvas) .primary');
-    const logo = await chat.waitForSelector('#account img');
+    await chat.waitForSelector('#avatar-file', { state: 'detached' });
+    if (!await chat.isVisible('#edit-profile')) await chat.click('#account');
+    const logo = await chat.waitForSelector('dialog img');
     assert.ok(pixels.equals(Buffer.from(await (await fetch(await logo.getAttribute('src'))).arrayBuffer())), 'the avatar has its pixels');
   });
 }

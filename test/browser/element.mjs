@@ -305,6 +305,7 @@ const tests = {
       await page.keyboard.press('Enter');
       await chat.waitForSelector('.viewer img[data-state="shown"]');
       await accessible(page, chat, 'the picture');
+      await eventually(() => focused('#close-viewer'), true);
       await page.keyboard.press('Escape');
       await eventually(() => focused('.frame'), true);
       await reach('.message.theirs:not(:has(.picture))', 'ArrowUp');

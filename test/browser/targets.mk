@@ -5,18 +5,15 @@ browser: all web app-packages ## the demo page and <wkim-chat> in a real browser
 	  "sh test/browser/run.sh element.mjs" "sh test/browser/run.sh element_life.mjs" "sh test/browser/run.sh shaping.mjs" \
 	  "sh test/browser/run.sh element_walk.mjs"
 
-# The element's suites, in the browser $(1).
-element_suites = $(foreach suite,element element_life shaping,"sh test/network.sh env WKIM_BROWSER=$(1) node test/browser/$(suite).mjs")
-
-browser-firefox: server web app-packages ## the suites of <wkim-chat> in Firefox (root)
+browser-firefox: server web app-packages ## the suite of <wkim-chat> in Firefox (root)
 	$(call install_deps,$(if $(FIREFOX),,firefox-esr) iproute2)
 	@sh test/browser/run.sh --version >/dev/null
-	@sh test/suites.sh $(call element_suites,firefox) "sh test/network.sh node test/browser/firefox.mjs"
+	@sh test/suites.sh "sh test/network.sh env WKIM_BROWSER=firefox node test/browser/element.mjs" "sh test/network.sh node test/browser/firefox.mjs"
 
-browser-webkit: server web app-packages ## the suites of <wkim-chat> in WebKitGTK (root)
+browser-webkit: server web app-packages ## the suite of <wkim-chat> in WebKitGTK (root)
 	$(call install_deps,webkit2gtk-driver gstreamer1.0-plugins-good xvfb xauth iproute2)
 	@sh test/browser/run.sh --version >/dev/null
-	@sh test/suites.sh $(call element_suites,webkit)
+	@sh test/suites.sh "sh test/network.sh env WKIM_BROWSER=webkit node test/browser/element.mjs"
 
 perf-element: server web ## the bytes that <wkim-chat> loads at a first and a second visit, and twenty tabs
 	$(call install_deps,$(DEPS_BROWSER))

@@ -121,6 +121,7 @@ class Frame {
   inputValue(selector) { return this.read(selector, (one) => one.value); }
   getAttribute(selector, name) { return this.read(selector, (one, key) => one.getAttribute(key), name); }
   locator(selector, options) { return locator(async () => this, withText(selector, options)); }
+  getByRole(role) { return this.locator(`[role="${role}"]`); }
   frameLocator(frame) { return { locator: (selector) => locator(async () => (await this.waitForSelector(frame, { state: 'attached' })).contentFrame(), selector) }; }
 
   async read(selector, work, argument) {

@@ -274,6 +274,7 @@ struct copy {
     bool is_new;      /* This run has made the target, so that has nothing yet. */
     bool gives_away;  /* Root restores for the server's user, who is `owner`. */
     struct stat owner;
+    uint64_t saved_s;                /* A restore's backup began then.  Otherwise this is 0. */
     struct wk_share share;           /* These files of the previous backup are read again. */
     char draft[48], label_draft[56]; /* A node deletes leftovers with such names. */
     char parent[IM_FILE_RANDOM_AT];  /* This folder is known to exist. */
@@ -518,12 +519,30 @@ static void files_copy_tell_damaged(const struct copy *c, const char *id)
         c->reader.o->damaged(c->reader.o->user, id);
 }
 
+/* The folder may still be another cluster's, and then nobody would erase the file a second time. */
+static bool files_copy_was_erased(const struct copy *c, const char *id)
+{
+    struct wk_buf note = WK_BUF_INIT;
+    char name[sizeof(WK_FILES_ERASED) + IM_FILE_PART];
+
+    (void)snprintf(name, sizeof(name), WK_FILES_ERASED, IM_FILE_PART, id);
+    const bool has_note = wk_folder_get(c->reader.o->to, name, &note);
+
+    wk_buf_u8(&note, 0);
+    const bool was = has_note && !note.oom && strtoull((char *)note.p, NULL, 10) >= c->saved_s;
+
+    wk_buf_fini(&note);
+    return was;
+}
+
 /* A damaged label says nothing about the bytes.  So they are copied with it, and named too. */
 static int files_copy_one(void *user, const char *id, uint64_t bytes)
 {
     struct copy *c = user;
     struct attachment a = { .id = id, .bytes = bytes };
 
+    if (c->saved_s && files_copy_was_erased(c, id))
+        return WKIM_OK;
     (void)snprintf(a.label_name, sizeof(a.label_name), "%s" WK_LABEL_ENDING, id);
     const int rc = c->to < 0 ? WKIM_OK : files_copy_attachment(c, &a);
 
@@ -575,14 +594,15 @@ static int files_copy_open(struct copy *c)
     return rc == WKIM_OK && c->previous >= 0 ? files_copy_count_round(c) : rc;
 }
 
-static int files_copy_all(const wkim_backup_copy_options *o, bool is_saved, wkim_backup_files *out,
-                          wkim_error *err)
+static int files_copy_all(const wkim_backup_copy_options *o, bool is_saved, uint64_t saved_s,
+                          wkim_backup_files *out, wkim_error *err)
 {
     struct copy c = {
         .reader = { .o = o, .source = { .root = o->from, .is_saved = is_saved }, .err = err },
         .out = out,
         .to = -1,
-        .previous = -1
+        .previous = -1,
+        .saved_s = saved_s
     };
     int rc = o->from ? files_source_require_mounted(&c.reader.source, err) : WKIM_OK;
 
@@ -601,12 +621,18 @@ static int files_copy_all(const wkim_backup_copy_options *o, bool is_saved, wkim
 
 int wk_files_copy(const wkim_backup_copy_options *o, wkim_backup_files *out, wkim_error *err)
 {
-    return files_copy_all(o, false, out, err);
+    return files_copy_all(o, false, 0, out, err);
 }
 
 int wk_files_copy_back(const wkim_backup_copy_options *o, wkim_backup_files *out, wkim_error *err)
 {
-    return files_copy_all(o, true, out, err);
+    return files_copy_all(o, true, 0, out, err);
+}
+
+int wk_files_restore(const wkim_backup_copy_options *o, uint64_t saved_ms, wkim_backup_files *out,
+                     wkim_error *err)
+{
+    return files_copy_all(o, true, saved_ms / 1000, out, err);
 }
 
 static int files_check_one(void *user, const char *id, uint64_t bytes)

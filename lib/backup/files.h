@@ -9,6 +9,8 @@
 
 #define WK_BACKUP_FILES "files" /* The attachments of a backup are in this subfolder. */
 #define WK_FILES_DEPTH 3        /* An id has so many parts. */
+/* With an uploader's part of an id, this names the note that has the second of their erasure. */
+#define WK_FILES_ERASED "meta/erased-%.*s"
 
 /* Reads one folder once.  Set the members up to `user`, and leave the rest zero. */
 struct wk_files_source {
@@ -39,6 +41,9 @@ int wk_files_each(const char *from, wk_files_each_fn each, void *user, wkim_erro
 int wk_files_copy(const wkim_backup_copy_options *o, wkim_backup_files *out, wkim_error *err);
 /* The same from a folder that `is_saved`. */
 int wk_files_copy_back(const wkim_backup_copy_options *o, wkim_backup_files *out, wkim_error *err);
+/* The same, but it leaves out the uploaders that o->to notes as erased at saved_ms or later. */
+int wk_files_restore(const wkim_backup_copy_options *o, uint64_t saved_ms, wkim_backup_files *out,
+                     wkim_error *err);
 /* Reads all files of the saved folder o->from, and counts them as a copy would. */
 int wk_files_check(const wkim_backup_copy_options *o, wkim_backup_files *out, wkim_error *err);
 /* Whether the saved folder has the file, and no digest speaks against it.  It reads the file. */

@@ -508,7 +508,7 @@ static int restore_locked(struct restore *r, const char *data_dir)
     if (rc == WKIM_OK)
         rc = restore_log(r, log);
     if (rc == WKIM_OK)
-        rc = wk_restore_files_copy(&r->files, r->err);
+        rc = wk_restore_files_copy(&r->files, r->newest.unix_ms, r->err);
     if (rc == WKIM_OK && !wk_folder_put(data_dir, IM_OWNER_HOME, WK_LIT("0\n")))
         rc = wk_backup_errno(r->err, data_dir);
     if (rc == WKIM_OK) /* or the node would take its next start for an upgrade */
@@ -557,7 +557,7 @@ static int restore_into_sink(struct restore *r)
     if (rc == WKIM_OK)
         rc = restore_pass(r);
     if (rc == WKIM_OK) /* while the cluster is closed */
-        rc = wk_restore_files_copy(&r->files, r->err);
+        rc = wk_restore_files_copy(&r->files, r->newest.unix_ms, r->err);
     if (rc == WKIM_OK)
         rc = restore_catch_up(r);
     return rc == WKIM_OK ? r->sink->end(r->sink->user, &r->newest, &r->state) : rc;

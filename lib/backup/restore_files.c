@@ -138,7 +138,7 @@ int wk_restore_files_compare(struct wk_restore_files *f, uint8_t column, wkim_sl
     return rc;
 }
 
-int wk_restore_files_copy(struct wk_restore_files *f, wkim_error *err)
+int wk_restore_files_copy(struct wk_restore_files *f, uint64_t saved_ms, wkim_error *err)
 {
     if (!f->to)
         return WKIM_OK;
@@ -150,7 +150,7 @@ int wk_restore_files_copy(struct wk_restore_files *f, wkim_error *err)
                                                f->o->config, "storage.reserve") };
     const int rc = wk_backup_folder_make(f->to, err);
 
-    return rc == WKIM_OK ? wk_files_copy_back(&how, &f->result, err) : rc;
+    return rc == WKIM_OK ? wk_files_restore(&how, saved_ms, &f->result, err) : rc;
 }
 
 int wk_restore_files_end(struct wk_restore_files *f, int rc, wkim_error *err)

@@ -18,7 +18,8 @@ int wk_restore_files_begin(struct wk_restore_files *f, const wkim_restore_option
 /* Reports the files that messages carry according to these rows, and that the backup lacks. */
 int wk_restore_files_compare(struct wk_restore_files *f, uint8_t column, wkim_slice rows,
                              wkim_error *err);
-int wk_restore_files_copy(struct wk_restore_files *f, wkim_error *err);
+/* The backup began at saved_ms. */
+int wk_restore_files_copy(struct wk_restore_files *f, uint64_t saved_ms, wkim_error *err);
 /* Gives the result to the caller, and frees what f holds.  Returns rc, or a new error. */
 int wk_restore_files_end(struct wk_restore_files *f, int rc, wkim_error *err);
 #endif

@@ -17,6 +17,7 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
+#include "backup/files.h"
 #include "base/clock.h"
 #include "base/error.h"
 #include "base/folder.h"
@@ -330,7 +331,7 @@ static int layout_check_uploader(const char *root, const struct wk_file_grant *g
 
     layout_refresh(layout_path(&path, "%s/meta", root));
     const int error =
-        layout_read(layout_path(&path, "%s/meta/erased-%.*s", root, IM_FILE_PART, g->id), until_s,
+        layout_read(layout_path(&path, "%s/" WK_FILES_ERASED, root, IM_FILE_PART, g->id), until_s,
                     sizeof(until_s) - 1, &n);
 
     if (error)
@@ -499,8 +500,9 @@ int wk_layout_erase(struct wk_file_writer *w, const char *uploader, uint64_t unt
 
     WK_ASSERT(strspn(uploader, "0123456789abcdef") == IM_FILE_PART && !uploader[IM_FILE_PART]);
     (void)snprintf(text, sizeof(text), "%" PRIu64 "\n", until_s);
-    int unmarked = layout_put(w, wk_str(text), layout_replace,
-                              layout_path(&path, "%s/meta/erased-%s", w->root, uploader));
+    int unmarked =
+        layout_put(w, wk_str(text), layout_replace,
+                   layout_path(&path, "%s/" WK_FILES_ERASED, w->root, IM_FILE_PART, uploader));
 
     if (!unmarked)
         unmarked = layout_sync_folder(layout_path(&path, "%s/meta", w->root));

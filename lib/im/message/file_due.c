@@ -141,6 +141,16 @@ static int due_judge(struct due *d)
     return 0;
 }
 
+/* Each step takes the time that errs on the safe side.  An end that is dated too late only keeps
+ * bytes.  A deletion that is would put off its next attempt, or drop the record while the upload
+ * URL still works.  A step's time is never 0. */
+static uint64_t due_stamp_ms(const struct due *d)
+{
+    if (d->entry.queue != IM_FILE_QUEUE_DELETIONS)
+        return d->now_ms;
+    return d->age_ms ? d->age_ms : 1;
+}
+
 static int due_visit(void *arg, wkim_slice key, wkim_slice value)
 {
     struct due *d = arg;
@@ -149,10 +159,9 @@ static int due_visit(void *arg, wkim_slice key, wkim_slice value)
     if (im_file_entry_parse(&d->entry, key) != WKIM_OK)
         return WKIM_ECORRUPT;
     const uint64_t wait_ms = d->entry.queue == IM_FILE_QUEUE_ENDED ? d->asked.after_ms : 0;
-    const bool is_deletion = d->entry.queue == IM_FILE_QUEUE_DELETIONS;
 
-    if (d->entry.time_ms + wait_ms > (is_deletion ? d->now_ms : d->age_ms) ||
-        d->steps++ == STEPS_MAX || d->searches == SEARCHES_MAX)
+    if (d->entry.time_ms + wait_ms > d->age_ms || d->steps++ == STEPS_MAX ||
+        d->searches == SEARCHES_MAX)
         return ENOUGH;
     const int action = due_judge(d);
 
@@ -162,7 +171,7 @@ static int due_visit(void *arg, wkim_slice key, wkim_slice value)
     im_file_step_encode(
         &d->step, &(struct im_file_step){ .action = (uint8_t)action,
                                           .entry = key,
-                                          .now_ms = d->now_ms,
+                                          .now_ms = due_stamp_ms(d),
                                           .seq = action == IM_FILE_STEP_LINK ? d->found_seq : 0 });
     wk_buf_str(d->out, wk_buf_slice(&d->step));
     return d->step.oom || d->out->oom ? WKIM_ENOMEM : 0;

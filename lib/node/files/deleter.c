@@ -266,8 +266,7 @@ static bool deleter_is_due(struct wk_file_deleter *d, uint32_t slot, uint64_t ch
         q->head_ms[IM_FILE_QUEUE_TIMERS] <= age_ms ||
         (settings->after_ms && ended_ms <= age_ms && age_ms - ended_ms >= settings->after_ms) ||
         (settings->deletes_erased && q->head_ms[IM_FILE_QUEUE_ERASED] != UINT64_MAX) ||
-        (q->head_ms[IM_FILE_QUEUE_DELETIONS] <= wk_clock_wall_ms(n->clock) &&
-         !wk_file_owner_holds_back(n));
+        (q->head_ms[IM_FILE_QUEUE_DELETIONS] <= age_ms && !wk_file_owner_holds_back(n));
 
     if (is_due) /* A step may remove a queue row and leave all records as they are. */
         q->changes = 0;

@@ -16,6 +16,7 @@ class File:
     shared: bool = False      # Several messages have carried it.
     forgotten: bool = False   # A restore has lost its record.
     ended: bool = False
+    erased: bool = False      # Its uploader was erased after the upload.
     stored: bool = True
 
 
@@ -60,6 +61,9 @@ class Rules:
 
     def stored(self) -> set[str]:
         return {name for name, file in self.files.items() if file.stored}
+
+    def erased(self) -> set[str]:
+        return {name for name, file in self.files.items() if file.erased}
 
     def listed(self, chat: str) -> list[tuple[int, str]]:
         return sorted((message.seq, file) for message in self.messages.values() if message.chat == chat
@@ -109,6 +113,7 @@ class Rules:
         for name, file in self.files.items():
             if file.uploader == uid:
                 self.end(name, "an erasure")
+                file.erased = True
         self.remove([name for name, message in self.messages.items() if message.sender == uid], "an erasure")
 
     def restore(self, saved: "Rules", with_bytes: bool) -> None:

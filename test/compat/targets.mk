@@ -33,7 +33,7 @@ record-data: compat-builds ## record the data of the previous release in test/co
 
 .PHONY: file-model
 file-model: compat-builds s3-tools ## long random runs of attachments on three nodes, in a folder and on SeaweedFS (WKIM_TEST_SEED=7)
-	@sh test/suites.sh $(foreach t,InFolder InSeaweed,\
+	@sh test/suites.sh $(foreach t,InFolder InSeaweed InSeaweedWithVersions,\
 	  "env WKIM_TEST_SEED=$(or $(WKIM_TEST_SEED),fresh) WKIM_TEST_ROUNDS=12 sh test/network.sh python3 test/compat/compat.py file_model.$(t)")
 
 FILE_SYSTEMS ?= ext4 xfs btrfs ext3

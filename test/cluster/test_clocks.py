@@ -1,5 +1,6 @@
 """Nodes with a wrong clock lose nothing, use the cluster's time and say so."""
 import base64
+import os
 import time
 import unittest
 
@@ -151,6 +152,24 @@ class Single(Site):
             self.assertEqual([self.post(node, "/file/get", {"file_id": file})["state"] for file in (by_send, by_edit)], ["carried"] * 2)
             f.configure(node, {"retention": {"clockStepDelay": 0}})    # Otherwise the node would not follow a step back.
             node.process.send_signal(f.signal.SIGHUP)
+
+    def test_a_clock_that_is_ahead_ends_no_note_of_an_erasure(self):
+        self.plan(1)
+        node = self.nodes[0]
+        f.configure(node, {"files": {"dir": "files"}})
+        node.start()
+        meta = node.root / "data/files/meta"
+        srv.wait_for((meta / "owner").exists, what="the mark")
+        node.stop()
+        recent, ended = meta / f"erased-{'a' * 32}", meta / f"erased-{'b' * 32}"
+        for note, age_s in (recent, 0), (ended, 30 * DAY_S):
+            note.write_text("1\n")
+            os.utime(note, (time.time() - age_s,) * 2)
+        self.clock.step_clock(365 * DAY_S)
+        node.start()
+        srv.wait_for(lambda: not ended.exists(), 90, "the sweep")
+        node.stop()
+        self.assertTrue(recent.exists())
 
     def test_a_step_delays_deletion_also_across_a_restart(self):
         self.plan(1)

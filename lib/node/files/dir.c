@@ -407,7 +407,7 @@ static void dir_check(struct wk_file_dir *d, bool has_peers, bool was_asked)
     int error = d->used ? 0 : dir_begin_use(d);
 
     if (!error && owns && (d->error || !d->swept_ms || wk_now_ms() > d->swept_ms + SWEEP_MS) &&
-        wk_layout_sweep(&d->writer) == 0)
+        wk_layout_sweep(&d->writer, wk_clock_age_ms(d->node->clock)) == 0)
         d->swept_ms = wk_now_ms();
     if (!error)
         error = wk_layout_key(&d->writer, key);

@@ -520,7 +520,8 @@ static bool layout_begins(const char *name, const char *prefix)
     return strncmp(name, prefix, strlen(prefix)) == 0;
 }
 
-static bool layout_has_ended(const struct wk_file_writer *w, int meta, const char *name)
+static bool layout_has_ended(const struct wk_file_writer *w, int meta, const char *name,
+                             uint64_t age_ms)
 {
     const bool is_draft = layout_begins(name, "upload-");
     char of_node[32], of_run[64];
@@ -534,11 +535,11 @@ static bool layout_has_ended(const struct wk_file_writer *w, int meta, const cha
 
     if (!ends || fstatat(meta, name, &st, 0) != 0)
         return false;
-    return (int64_t)(wk_wall_ms() / 1000) - st.st_mtime > (is_draft ? DRAFT_LIFE_S : ERASED_LIFE_S);
+    return (int64_t)(age_ms / 1000) - st.st_mtime > (is_draft ? DRAFT_LIFE_S : ERASED_LIFE_S);
 }
 
 /* To delete a draft that is in use only fails its upload. */
-int wk_layout_sweep(const struct wk_file_writer *w)
+int wk_layout_sweep(const struct wk_file_writer *w, uint64_t age_ms)
 {
     struct path meta;
     DIR *dir = opendir(layout_path(&meta, "%s/meta", w->root));
@@ -547,7 +548,7 @@ int wk_layout_sweep(const struct wk_file_writer *w)
     if (!dir)
         return errno;
     for (const struct dirent *entry; (entry = wk_folder_next(dir, &error));)
-        if (layout_has_ended(w, dirfd(dir), entry->d_name))
+        if (layout_has_ended(w, dirfd(dir), entry->d_name, age_ms))
             (void)unlinkat(dirfd(dir), entry->d_name, 0);
     closedir(dir);
     return error;

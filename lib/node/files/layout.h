@@ -64,8 +64,8 @@ int wk_layout_delete(const char *root, const char *id);
  * were signed until until_s.  `goes_on` is called after each file; false ends it with ECANCELED. */
 int wk_layout_erase(struct wk_file_writer *w, const char *uploader, uint64_t until_s,
                     bool (*goes_on)(void *user), void *user);
-/* Deletes what has ended in meta/. */
-int wk_layout_sweep(const struct wk_file_writer *w);
+/* Deletes what has ended in meta/ by age_ms, which is the time that guards deletion by age. */
+int wk_layout_sweep(const struct wk_file_writer *w, uint64_t age_ms);
 
 /* Appends the text of the owner's mark (claim.h), or returns ENOENT if the folder is there without
  * one.  *is_new says that a node has begun the folder from nothing, and has not marked it yet. */

@@ -26,7 +26,7 @@ from file_rules import File
 from releases import NEW, command, srv
 
 # isort: split
-from file_store import fetch, troubles
+from file_store import fetch
 
 ROUNDS = int(os.environ.get("WKIM_TEST_ROUNDS", "2"))
 RESTORING_ROUND = (ROUNDS - 1) // 2
@@ -113,7 +113,7 @@ class Model(Clocks, Copies, Damage):
         self.revive()
         command(NEW, self.nodes[1], "restore", self.backup, "--online", "--skip-seq", "1000")
         self.servers.wait(WAIT_S)
-        srv.wait_for(lambda: "attachments_waiting" in troubles(self.nodes[1]), WAIT_S)
+        srv.wait_for(lambda: len(self.verdict().get("attachments_waiting", [])) == len(self.nodes), WAIT_S, "each node's look at the mark")
         command(NEW, self.nodes[1], "proceed", "--yes")   # The former cluster is gone, so this one need not watch for an hour.
         rules, self.groups = self.saved
         self.rules.restore(rules, with_bytes=isinstance(self.place, Folder))

@@ -156,7 +156,10 @@ async function asksAgain(moment, uid) {
 // It runs in the app's page. Chromium has no push service here.
 function pretendPushService(subscription) {
   const one = { endpoint: subscription.endpoint, toJSON: () => subscription, unsubscribe: async () => delete localStorage.subscribed };
-  PushManager.prototype.subscribe = async () => (localStorage.subscribed = 1) && one;
+  PushManager.prototype.subscribe = async () => {
+    localStorage.subscribed = 1;
+    return one;
+  };
   PushManager.prototype.getSubscription = async () => (localStorage.subscribed ? one : null);
 }
 
@@ -170,6 +173,29 @@ const tests = {
     await tabs('tina', host.other, [CHAT], async (first) => {
       await showsNow(first, 'For tina');
       await tabs('tom', host.other, [BADGE], () => showsNow(first, 'For tom'));
+    });
+  },
+
+  async 'the next user does not see which chat was open'() {
+    await host.write('lawyer', 'vera', 'For vera');
+    for (const uid of ['vera', 'vince']) await host.write('seller', uid, `Hello ${uid}`);
+    await tabs('vera', host.other, ['<wkim-chat token-url="/chat-token"></wkim-chat>'], async (page) => {
+      const become = (uid) => login(page, uid).then(() => set(page, { 'token-url': '/chat-token' }));
+      await page.$eval('wkim-chat', (one) => one.addEventListener('select', ({ detail }) => (window.selections ??= []).push(detail)));
+      await (await chatIn(page)).click(row('lawyer'));
+      await showsNow(page, 'For vera');
+      await become('vince');
+      await eventually(() => page.evaluate(() => window.selections), ['user:lawyer', '']);
+      assert.equal(await page.getAttribute('wkim-chat', 'selected'), null);
+      // A chat that the app has selected stays, as for a link that leads through a sign-in.
+      await set(page, { selected: 'user:seller' });
+      await showsNow(page, 'Hello vince');
+      await become('vera');
+      await showsNow(page, 'Hello vera');
+      await (await chatIn(page)).click(row('lawyer'));
+      await showsNow(page, 'For vera');
+      await page.$eval('wkim-chat', (one) => one.signOut());
+      await eventually(() => page.getAttribute('wkim-chat', 'selected'), null);
     });
   },
 

@@ -56,6 +56,8 @@ class WkimChat extends Shell {
   #frame?: ChatFrame;
   #isDisplayed = true;
   #keptFor?: string;
+  /** The chat that a user has opened last, unlike one that the app has selected. */
+  #choice?: { uid?: string; chat: string };
   #lookedAt = 0;
   #looking?: ReturnType<typeof setInterval>;
 
@@ -126,6 +128,7 @@ class WkimChat extends Shell {
     const { state, session, fault } = life;
     const uid = state === 'watching' ? '' : session?.uid;
     const mode = STATES[state].frame;
+    if (state === 'out' || state === 'nobody' || (uid !== undefined && uid !== this.#choice?.uid)) this.#forgetChoice();
     if (!mode || (this.#frame?.uid ?? uid) !== uid) this.#close();
     this.#note.hidden = Boolean(mode) || state === 'off';
     if (mode) {
@@ -138,6 +141,15 @@ class WkimChat extends Shell {
       if (text !== this.#text.textContent) this.#text.textContent = text;
       this.#button.textContent = this.#say(fault ? 'retry' : 'signInAgain');
     }
+  }
+
+  // `selected` would tell the next user whom the previous one has talked to. The event waits, because its listener may change the element.
+  #forgetChoice(): void {
+    if (this.getAttribute('selected') === this.#choice?.chat) {
+      this.removeAttribute('selected');
+      queueMicrotask(() => this.dispatchEvent(new CustomEvent('select', { detail: '' })));
+    }
+    this.#choice = undefined;
   }
 
   #open(): ChatFrame {
@@ -173,6 +185,7 @@ class WkimChat extends Shell {
     } else if (message.type === 'refused') {
       life.report(message.code, message.message);
     } else {
+      if (message.type === 'select') this.#choice = { uid: frame.uid, chat: String(message.detail) };
       if (message.type === 'select' && message.detail) this.setAttribute('selected', String(message.detail));
       else if (message.type === 'select') this.removeAttribute('selected');
       this.dispatchEvent(new CustomEvent(message.type, { detail: message.detail }));

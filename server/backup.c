@@ -18,6 +18,7 @@
 #define READ_S 600
 #define STATUS_S 5
 #define LOG_EVERY_S 10 /* progress, unless it goes to a terminal */
+#define LOST_LIST_ASKS 300 /* five each second */
 #define MISSING_SHOWN 20
 #define EXIT_DAMAGED_FILES 3 /* check-backup: all can be restored but some attachments */
 
@@ -146,12 +147,13 @@ struct job {
     struct watch w;
     struct wk_asked chunk;
     json_t *opened;
-    bool is_unanswered;
+    bool is_unanswered, has_failed;
 };
 
 static int backup_job_result(struct job *j, int asked)
 {
     j->is_unanswered |= asked < 0;
+    j->has_failed |= asked != 0;
     return asked == 0 ? WKIM_OK : WKIM_EIO;
 }
 
@@ -212,14 +214,18 @@ static int backup_job_close(void *user, const char *error, const char *predecess
     struct job *j = user;
     const bool is_scheduled = j->w.o->command == WK_COMMAND_AUTO_BACKUP;
     json_t *ask = json_pack("{sI sb}", "stream_id", (json_int_t)j->w.stream, "stored", !error);
-    json_t *answer = NULL;
 
     /* A text that is NULL, or no UTF-8, is left out. */
     if (is_scheduled || j->w.o->files_to)
         (void)json_object_set_new(ask, "error", json_string(error));
     (void)json_object_set_new(ask, "predecessor", json_string(predecessor));
     char *body = json_dumps(ask, 0);
-    const int rc = wk_ask(j->w.cfg, STREAM "/close", body ? body : "{}", &answer);
+    /* A stream that has failed answers with the cause that was printed already. */
+    struct wk_asked quietly = {.seconds = STATUS_S, .quiet = true};
+    json_t *answer = NULL;
+    const int rc = error && j->has_failed
+                       ? wk_ask_bytes(j->w.cfg, STREAM "/close", body ? body : "{}", &quietly)
+                       : wk_ask(j->w.cfg, STREAM "/close", body ? body : "{}", &answer);
 
     backup_watch_stop(&j->w);
     if (rc == 0 && !error && !is_scheduled)
@@ -227,6 +233,7 @@ static int backup_job_close(void *user, const char *error, const char *predecess
     backup_tell_files(answer);
     json_decref(answer);
     json_decref(ask);
+    free(quietly.text);
     free(body);
     return backup_job_result(j, rc);
 }
@@ -368,9 +375,8 @@ static void backup_tell_restored(const char *command, const wkim_backup_files *f
     if (files->left_out == WKIM_LEFT_OUT_BUCKET)
         fprintf(stderr, "%s: the attachments in the bucket are not included\n", command);
     else if (files->left_out)
-        fprintf(stderr, "%s: attachments are not included. That needs a backup with files, a "
-                        "configuration whose files.dir this host can see, and --files-from beside "
-                        "--data. You can still copy them: cp -r BACKUP/files/. FOLDER\n", command);
+        fprintf(stderr, "%s: %sattachments are not included\n", command,
+                files->files ? "the other " : "");
     if (files->damaged)
         fprintf(stderr, "%s: %llu attachments of the backup are damaged\n", command,
                 (unsigned long long)files->damaged);
@@ -436,8 +442,6 @@ int wk_restore_command(const wkim_config *cfg, const struct wk_options *o, const
     if (o->rehearsal)
         printf("restore: this is a rehearsal. It never deletes attachments, sends no webhooks, and "
                "copies nothing into a folder that has another cluster's attachments\n");
-    if (o->rehearsal && files.left_out == WKIM_LEFT_OUT_FOLDER)
-        files.left_out = WKIM_LEFT_OUT_NOTHING; /* The advice to copy them would do harm. */
     backup_tell_restored(command, &files, &l);
     if (data_dir && !wk_process_warn_if_not_kept())
         printf("restore: start it as a node alone; empty nodes may then join it\n");
@@ -454,6 +458,26 @@ int wk_restore_command(const wkim_config *cfg, const struct wk_options *o, const
     return files.damaged && !data_dir && !node ? EXIT_DAMAGED_FILES : 0;
 }
 
+/* Only the node knows whether the folder's list can be trusted.  Returns an exit code. */
+static int backup_await_lost_list(const wkim_config *cfg)
+{
+    for (int i = 1;; i++) {
+        json_t *answer = NULL;
+        const int rc = wk_ask(cfg, "/cluster/backup", NULL, &answer);
+        const json_t *wait = json_object_get(answer, "lost_files_wait");
+        const char *why = json_string_value(wait ? wait : json_object_get(answer, "lost_files_error"));
+        const bool waits = wait && i < LOST_LIST_ASKS;
+        const int code = rc < 0 ? 2 : rc || why;
+
+        if (why && !waits)
+            fprintf(stderr, "restore: %s\n", why);
+        json_decref(answer);
+        if (!waits)
+            return code;
+        (void)nanosleep(&(struct timespec){0, 200000000}, NULL);
+    }
+}
+
 int wk_restore_lost_files(const wkim_config *cfg, const struct wk_options *o)
 {
     wkim_backup_files files = WKIM_INIT(wkim_backup_files);
@@ -461,7 +485,10 @@ int wk_restore_lost_files(const wkim_config *cfg, const struct wk_options *o)
     const wkim_restore_options how = {.size = sizeof(how), .dir = o->word, .user = &l,
                                       .config = cfg, .files = &files,
                                       .missing = backup_note_missing, .lost_files = 1};
+    const int code = backup_await_lost_list(cfg);
 
+    if (code)
+        return code;
     if (wkim_restore(&how, NULL) != WKIM_OK) {
         fprintf(stderr, "restore: %s\n", wkim_last_error()->text);
         return 1;

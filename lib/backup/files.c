@@ -50,6 +50,20 @@ int wk_files_are_in(const char *root, wkim_error *err)
     return rc == WKIM_OK ? has : rc;
 }
 
+int wk_files_find_uploader(const char *root, bool *found)
+{
+    DIR *dir = opendir(root);
+    int error = 0;
+
+    *found = false;
+    if (!dir)
+        return errno;
+    for (const struct dirent *entry; !*found && (entry = wk_folder_next(dir, &error));)
+        *found = strspn(entry->d_name, "0123456789abcdef") == IM_FILE_PART;
+    closedir(dir);
+    return error;
+}
+
 enum wkim_left_out wk_files_place(const wkim_config *cfg)
 {
     if (cfg && *wkim_config_get(cfg, "files.s3.publicUrl"))

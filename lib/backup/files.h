@@ -54,4 +54,6 @@ enum wkim_left_out wk_files_place(const wkim_config *cfg);
 char *wk_files_root(const wkim_config *cfg);
 /* Returns 1 if the folder has meta/, 0 if not, or an error. */
 int wk_files_are_in(const char *root, wkim_error *err);
+/* Finds out whether anybody has stored a file in the folder.  Returns 0 or an errno. */
+int wk_files_find_uploader(const char *root, bool *found);
 #endif

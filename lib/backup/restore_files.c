@@ -1,13 +1,22 @@
+/* A restore cannot know whether it replaces a cluster or makes a copy of one.  A copy must not put
+ * back what the original has deleted or erased since the backup.  So it writes into files.dir only
+ * where no other cluster can be keeping files.  Elsewhere the restored cluster finds what is
+ * missing, and can bring it back once it owns the folder (lost.c). */
 #include "backup/restore_files.h"
 
 #include <errno.h>
+#include <fcntl.h>
+#include <inttypes.h>
 #include <sys/stat.h>
 
 #include "backup/file.h"
+#include "backup/later.h"
+#include "backup/mark.h"
 #include "base/cursor.h"
 #include "base/folder.h"
 #include "base/mem.h"
 #include "base/sized.h"
+#include "im/owner.h"
 #include "im/restored.h"
 
 static int files_find_source(struct wk_restore_files *f, bool is_folder, wkim_error *err)
@@ -59,27 +68,6 @@ static int files_find_target(struct wk_restore_files *f, wkim_error *err)
     return is_usable < 0 ? is_usable : WKIM_OK;
 }
 
-/* A rehearsal would put back what the original has deleted or erased since the backup. */
-static int files_spare_original(struct wk_restore_files *f, wkim_error *err)
-{
-    struct wk_files_source folder = { .root = f->to };
-    struct wk_buf first_page = WK_BUF_INIT;
-    char key[PATH_MAX], note[PATH_MAX];
-    int rc = wk_backup_path(key, f->to, "meta/key", err);
-
-    if (rc == WKIM_OK)
-        rc = wk_backup_path(note, f->to, "meta/new", err);
-    if (rc == WKIM_OK && wk_folder_has(key) != 0 && wk_folder_has(note) <= 0)
-        rc = wk_files_read(&folder, "", 0, &first_page, err);
-    if (first_page.n) {
-        wk_free(f->to);
-        f->to = NULL;
-    }
-    wk_files_source_fini(&folder);
-    wk_buf_fini(&first_page);
-    return rc;
-}
-
 int wk_restore_files_begin(struct wk_restore_files *f, const wkim_restore_options *o,
                            bool is_folder, wkim_error *err)
 {
@@ -94,8 +82,6 @@ int wk_restore_files_begin(struct wk_restore_files *f, const wkim_restore_option
 
     if (rc == WKIM_OK && restores && *f->from && !o->no_files && place == WKIM_LEFT_OUT_FOLDER)
         rc = files_find_target(f, err);
-    if (rc == WKIM_OK && f->to && o->rehearsal)
-        rc = files_spare_original(f, err);
     f->compares = (o->files || o->missing) && !o->no_files && place != WKIM_LEFT_OUT_BUCKET;
     if (!*f->from)
         f->result.left_out = place;
@@ -125,6 +111,19 @@ static int files_compare_one(struct wk_restore_files *f, wkim_slice key, uint64_
     return WKIM_OK;
 }
 
+static void files_note_place(struct wk_restore_files *f, uint8_t column, wkim_slice rows)
+{
+    struct wk_cursor c = wk_cursor(rows);
+    struct im_owner record;
+    wkim_slice key, value;
+    uint8_t table;
+
+    while (f->to && wk_later_next_row(column, &c, &table, &key, &value))
+        if (table == WK_LATER_OWNER && key.n == 1 && key.p[0] == IM_OWNER_OF_FOLDER &&
+            im_owner_decode(&record, value) == WKIM_OK)
+            f->place = record.place;
+}
+
 int wk_restore_files_compare(struct wk_restore_files *f, uint8_t column, wkim_slice rows,
                              wkim_error *err)
 {
@@ -133,9 +132,136 @@ int wk_restore_files_compare(struct wk_restore_files *f, uint8_t column, wkim_sl
     uint64_t bytes;
     int rc = WKIM_OK;
 
+    files_note_place(f, column, rows);
     while (rc == WKIM_OK && f->compares && im_restored_next_carried(column, &c, &id, &bytes))
         rc = files_compare_one(f, id, bytes, err);
     return rc;
+}
+
+/* ---- whose folder it is ---------------------------------------------------------------------- */
+
+struct target {
+    struct wk_mark mark; /* It is all zeros if there is none. */
+    bool is_served;      /* A cluster has used the folder. */
+    bool has_files;      /* Files that were deleted by their ids count, since their folders stay. */
+};
+
+/* Returns 1, 0, or -1 with the cause in errno. */
+static int files_has(const char *folder, const char *name)
+{
+    char path[PATH_MAX];
+
+    errno = ENAMETOOLONG;
+    return wk_backup_path(path, folder, name, &(wkim_error){}) == WKIM_OK ? wk_folder_has(path)
+                                                                          : -1;
+}
+
+static int files_look_at_target(const char *root, struct target *t, wkim_error *err)
+{
+    struct wk_buf text = WK_BUF_INIT;
+    /* A node removes this note after it has written the mark. */
+    const bool is_new = files_has(root, "meta/new") > 0;
+    const bool has_mark = wk_folder_get(root, WK_MARK_NAME, &text);
+    int error = has_mark || errno == ENOENT ? 0 : errno;
+
+    wk_buf_u8(&text, 0);
+    if (text.oom)
+        error = ENOMEM;
+    if (has_mark && !error)
+        t->mark = wk_mark_parse((const char *)text.p);
+    wk_buf_fini(&text);
+    t->is_served = has_mark || (!is_new && files_has(root, "meta/key") != 0);
+    if (!error)
+        error = wk_files_find_uploader(root, &t->has_files);
+    errno = error;
+    return error ? wk_backup_errno(err, root) : WKIM_OK;
+}
+
+static bool files_is_same(const char *path, const char *folder, const char *name)
+{
+    char other[PATH_MAX];
+    struct stat a, b;
+
+    return wk_backup_path(other, folder, name, &(wkim_error){}) == WKIM_OK && stat(path, &a) == 0 &&
+           stat(other, &b) == 0 && a.st_dev == b.st_dev && a.st_ino == b.st_ino;
+}
+
+/* A folder that lies beside <rootDir>/data belongs to the server with that data, unless it is a
+ * mount or a link.  If the restore takes the place of that data, the folder's cluster is gone. */
+static bool files_replaces_owner(const struct wk_restore_files *f)
+{
+    const wkim_restore_options *o = f->o;
+    const char *root = wkim_config_get(o->config, "rootDir");
+    const char *data = wkim_config_get(o->config, "dataDir");
+    char usual[PATH_MAX];
+    struct statx st;
+
+    if (o->rehearsal || !files_is_same(root, f->to, "..") ||
+        statx(AT_FDCWD, f->to, 0, 0, &st) != 0 ||
+        !(st.stx_attributes_mask & ~st.stx_attributes & STATX_ATTR_MOUNT_ROOT) ||
+        wk_backup_path(usual, root, "data", &(wkim_error){}) != WKIM_OK)
+        return false;
+    if (o->node)
+        return files_is_same(data, root, "data");
+    /* A tool may restore into a draft of the data directory, and rename that afterwards. */
+    return files_is_same(o->data_dir, root, "data") ||
+           (strcmp(data, usual) == 0 && files_has(usual, "state") == 0);
+}
+
+/* Decides whether the restore may write, and leaves a note for the restored cluster if the folder
+ * has an id that this would not accept.  The note also lets an interrupted restore go on. */
+static int files_claim_target(const struct wk_restore_files *f, bool *may_write, wkim_error *err)
+{
+    struct target t = {};
+    const int rc = files_look_at_target(f->to, &t, err);
+    const bool is_of_original = f->place && f->place == t.mark.place;
+    const bool is_vacant = !t.has_files && !is_of_original;
+
+    *may_write = !t.is_served || wk_filled_get(f->to, t.mark.beat);
+    if (rc != WKIM_OK || *may_write)
+        return rc;
+    *may_write = is_vacant || files_replaces_owner(f);
+    if (!*may_write || !(is_vacant || (f->place && !is_of_original)))
+        return WKIM_OK;
+    return wk_filled_put(f->to, t.mark.beat, is_vacant ? WK_FILLED_VACANT : WK_FILLED_BESIDE)
+               ? WKIM_OK
+               : wk_backup_errno(err, f->to);
+}
+
+/* ---- the copy -------------------------------------------------------------------------------- */
+
+static int files_count_one(void *user, const char *id, uint64_t bytes)
+{
+    struct wk_restore_files *f = user;
+    char path[PATH_MAX];
+    struct stat st;
+
+    if (wk_backup_path(path, f->to, id, &(wkim_error){}) == WKIM_OK && stat(path, &st) == 0 &&
+        (uint64_t)st.st_size == bytes) {
+        f->result.files++;
+        f->result.bytes += bytes;
+    } else {
+        f->withheld++;
+    }
+    return WKIM_OK;
+}
+
+static int files_withhold(struct wk_restore_files *f, wkim_error *err)
+{
+    const int rc = wk_files_each(f->from, files_count_one, f, err);
+
+    if (rc != WKIM_OK || !f->withheld)
+        return rc;
+    f->result.left_out = WKIM_LEFT_OUT_FOLDER;
+    wk_later_tell(&(struct wk_later){ .o = f->o },
+                  "nothing was copied into %s, because another cluster may be using it. It lacks "
+                  "%" PRIu64 " of the backup's attachments, which may have been deleted or erased%s",
+                  f->to, f->withheld,
+                  f->o->rehearsal ? ""
+                                  : ". If that cluster is gone for good, run `wkim-server proceed` "
+                                    "on this one, and then `wkim-server restore BACKUP "
+                                    "--lost-files`");
+    return WKIM_OK;
 }
 
 int wk_restore_files_copy(struct wk_restore_files *f, uint64_t saved_ms, wkim_error *err)
@@ -148,15 +274,34 @@ int wk_restore_files_copy(struct wk_restore_files *f, uint64_t saved_ms, wkim_er
                                            .damaged = f->o->damaged,
                                            .reserve = (uint64_t)wkim_config_int(
                                                f->o->config, "storage.reserve") };
-    const int rc = wk_backup_folder_make(f->to, err);
+    bool may_write = false;
+    int rc = wk_backup_folder_make(f->to, err);
 
-    return rc == WKIM_OK ? wk_files_restore(&how, saved_ms, &f->result, err) : rc;
+    if (rc == WKIM_OK)
+        rc = files_claim_target(f, &may_write, err);
+    if (rc != WKIM_OK)
+        return rc;
+    return may_write ? wk_files_restore(&how, saved_ms, &f->result, err) : files_withhold(f, err);
+}
+
+static void files_advise(const struct wk_restore_files *f)
+{
+    const wkim_restore_options *o = f->o;
+
+    if ((o->node || o->data_dir) && f->result.left_out == WKIM_LEFT_OUT_FOLDER && !f->withheld &&
+        !o->rehearsal)
+        wk_later_tell(&(struct wk_later){ .o = o },
+                      "attachments need a backup with files, a configuration whose files.dir this "
+                      "host can see, and --files-from beside --data. You can still copy them into "
+                      "a folder that no other cluster uses: cp -r BACKUP/files/. FOLDER");
 }
 
 int wk_restore_files_end(struct wk_restore_files *f, int rc, wkim_error *err)
 {
     wk_free(f->to);
     f->to = NULL;
+    if (rc == WKIM_OK && f->o)
+        files_advise(f);
     if (rc != WKIM_OK || !f->o || (!f->o->files && !f->o->damaged))
         return rc;
     const wkim_backup_copy_options how = { .from = f->from,

@@ -10,12 +10,14 @@ struct wk_restore_files {
     char from[PATH_MAX]; /* This is empty if the backup has no attachments. */
     char *to;            /* This is NULL if they are not restored. */
     bool compares;
+    uint64_t place;    /* The backup's cluster knew its folder by this id, unless it is 0. */
+    uint64_t withheld; /* The folder lacks so many, and may be another cluster's. */
     wkim_backup_files result;
 };
 /* Decides where they come from and where they go.  is_folder describes o->dir. */
 int wk_restore_files_begin(struct wk_restore_files *f, const wkim_restore_options *o,
                            bool is_folder, wkim_error *err);
-/* Reports the files that messages carry according to these rows, and that the backup lacks. */
+/* Takes all rows once, and reports the files that messages carry and the backup lacks. */
 int wk_restore_files_compare(struct wk_restore_files *f, uint8_t column, wkim_slice rows,
                              wkim_error *err);
 /* The backup began at saved_ms. */

@@ -6,12 +6,14 @@
 #include "base/hash.h"
 #include "base/level.h"
 #include "base/sized.h"
+#include "node/files/check.h"
 #include "node/node.h"
 
 #define COMMAND_BYTES (256u << 10) /* and one row */
 #define CHECKPOINT_BYTES (64u << 20)
 #define NEWS_MS 3000 /* for nodes that do not answer */
 #define ERASURES_LOOK_MS 100
+#define LOST_LIST_MS 60000
 
 struct run {
     struct wk_restore_window window;
@@ -359,6 +361,17 @@ static int restore_online(const wkim_restore_options *o, wkim_backup *out)
     return rc;
 }
 
+static int restore_lost(const wkim_restore_options *o)
+{
+    const uint64_t until_ms = wk_now_ms() + LOST_LIST_MS;
+    int rc = WKIM_OK;
+
+    while (o->node && !o->node->remote && (rc = wk_file_check_vouch(o->node)) == WKIM_EAGAIN &&
+           wk_now_ms() < until_ms)
+        nanosleep(&(struct timespec){ 0, 20000000 }, NULL);
+    return rc == WKIM_OK ? wk_restore_lost(o) : rc;
+}
+
 int wkim_restore(const wkim_restore_options *options, wkim_backup *out)
 {
     wkim_restore_options o;
@@ -373,6 +386,6 @@ int wkim_restore(const wkim_restore_options *options, wkim_backup *out)
     if (o.node && !o.node->remote && !o.config)
         o.config = o.node->cfg;
     if (o.lost_files)
-        return wk_restore_lost(&o);
+        return restore_lost(&o);
     return o.node ? restore_online(&o, out) : wk_backup_read(&o, NULL, out);
 }

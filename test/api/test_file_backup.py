@@ -479,7 +479,8 @@ class Failures(WithBackups):
         self.back_up()
         self.folder.rename(self.dir / "away")
         for _ in range(2):
-            self.assertIn("may not be mounted", self.run_tool("wkim-backup backups 1", 1))
+            said = self.run_tool("wkim-backup backups 1", 1)
+            self.assertEqual(said.count("may not be mounted"), 1, said)
             self.assert_failed()
         [messages] = self.backups("incomplete")
         self.assertIn("has all", self.shell(f"wkim-server check-backup {messages}"))

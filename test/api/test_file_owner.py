@@ -8,7 +8,7 @@ from typing import Any
 import server as srv
 import test_file_life
 from file_owner import UPLOAD, OwnerChecks, await_trouble, command, erasure_state
-from file_store import Owner, begin_put, drafts, in_folder, response_on, stored, troubles
+from file_store import Owner, begin_put, drafts, in_folder, put, response_on, stored, troubles
 from visibility import erase
 
 
@@ -63,6 +63,114 @@ class InFolder(OwnerChecks, unittest.TestCase):
         command(online, "restore", self.backup, "--online")
         self.assert_deletes(online)
         self.assertEqual((self.kept(), troubles(online)), (self.all, {}))
+
+    def delete_picture(self) -> None:
+        self.assertEqual(self.original.post("/file/delete", {"file_id": self.picture})[0], 200)
+        srv.wait_for(lambda: self.picture not in self.kept())
+
+    def assert_serves_picture(self, node: Any) -> None:
+        srv.eventually(lambda: self.assertEqual(Owner(node, "bob").read(self.picture), (200, b"picture")))
+
+    def test_a_copy_puts_nothing_back_into_the_folder_of_the_original(self) -> None:
+        self.begin()
+        self.delete_picture()
+        said = command(self.another(), "restore", self.backup)
+        self.assertEqual(self.kept(), self.all - {self.picture})
+        self.assertRegex(said, "(?s)another cluster may be using.*lacks 1 of.*--lost-files")
+        self.assertNotIn("cp -r", said)
+        copy = self.another().start()
+        command(copy, "restore", self.backup, "--online")
+        srv.wait_for(lambda: "attachments_lost" in troubles(copy))
+        self.assertIn("wkim-server proceed", command(copy, "restore", self.backup, "--lost-files", code=1))
+        self.assertEqual((self.kept(), list(self.folder.glob("meta/lost-*"))), (self.all - {self.picture}, []))
+
+        erase(self.original, "ann")
+        self.original.stop()
+        for path in *self.folder.glob("meta/erased-*"), *self.folder.glob("?" * 32):   # The note ends after two weeks.
+            shutil.rmtree(path) if path.is_dir() else path.unlink()
+        for flags in [], ["--rehearsal"]:
+            command(self.another(), "restore", self.backup, *flags)
+            self.assertEqual(self.kept(), set())
+
+    def test_an_heir_gets_the_files_that_its_restore_has_withheld(self) -> None:
+        self.begin()
+        self.delete_picture()
+        self.original.stop()
+        heir = self.restored()
+        srv.wait_for(lambda: "attachments_lost" in troubles(heir))
+        command(heir, "proceed", "--yes")
+        self.assertIn("1 lost attachments are back", command(heir, "restore", self.backup, "--lost-files"))
+        self.assert_serves_picture(heir)
+
+    def test_a_server_that_is_restored_in_place_refills_the_folder_beside_its_data(self) -> None:
+        self.files = lambda: in_folder("files")  # type: ignore[method-assign]
+        self.kept = lambda: {name.removesuffix(".type") for name in stored(self.original.root / "data/files")}  # type: ignore[method-assign]
+        self.begin()
+        self.delete_picture()
+        root = self.original.root / "data"
+        (self.dir / "linked").mkdir()
+        (self.dir / "linked/files").symlink_to(root / "files")
+        for flags in (["--data", self.dir / "trial", "--files-from", self.backup / "files"], ["--set", f"dataDir={root}/trial"],
+                      ["--set", f"rootDir={self.dir}/linked", "--set", f"dataDir={self.dir}/linked/data"]):
+            self.assertIn("another cluster may be using", command(self.original, "restore", self.backup, *flags))
+            self.assertNotIn(self.picture, self.kept())
+        for is_folder_lost in False, True:
+            self.original.stop()
+            shutil.rmtree(root / "data")
+            if is_folder_lost:   # The server starts empty, and takes an upload.
+                shutil.rmtree(root / "files")
+                put(Owner(self.original.start(), "bob").ok("/file/upload", avatar=True, size=2, content_type="image/png"), b"me")
+                self.original.stop()
+                shutil.rmtree(root / "data")
+            command(self.original, "restore", self.backup)
+            await_trouble(self.original.start(), "attachments_waiting")
+            self.assert_serves_picture(self.original)
+            Owner(self.original, "bob").store(b"new")
+
+    def begin_empty(self) -> None:
+        """All volumes are lost, and a server has run without them."""
+        shutil.rmtree(self.folder)
+        empty = self.another().start()
+        srv.wait_for((self.folder / "meta/owner").exists)
+        empty.stop()
+
+    def test_a_restore_takes_the_folder_of_a_server_that_began_empty(self) -> None:
+        self.begin()
+        self.original.stop()
+        for flags in [], ["--online"]:
+            self.begin_empty()
+            heir = self.another().start() if flags else self.another()
+            label = self.backup / "files" / f"{self.picture}.type"
+            label.rename(self.dir / "label")
+            label.mkdir()   # This interrupts the first attempt when the folder is no longer empty.
+            self.assertIn("Is a directory", command(heir, "restore", self.backup, *flags, code=1))
+            label.rmdir()
+            (self.dir / "label").rename(label)
+            command(heir, "restore", self.backup, *flags)
+            if not flags:
+                heir.start()
+            await_trouble(heir)
+            self.assert_deletes(heir)
+            self.assertEqual((self.kept(), troubles(heir), list(self.folder.glob("meta/vacant-*"))), (self.all, {}, []))
+            heir.stop()
+        await_trouble(self.restored(), "attachments_waiting")   # The folder has kept the id that the backup knows.
+
+    def test_lost_files_are_not_called_back_without_a_list_of_them(self) -> None:
+        self.begin()
+        self.original.stop()
+        self.assertNotIn("are back", command(self.original, "restore", self.backup, "--lost-files", code=2))
+        (self.dir / "nothing").mkdir()
+        for flags in ["--no-files"], ["--files-from", self.dir / "nothing"]:
+            self.begin_empty()
+            heir = self.another().start()
+            command(heir, "restore", self.backup, "--online", *flags)
+            if "--no-files" in flags:
+                await_trouble(heir, "attachments_missing")
+                self.assertIn("not this cluster's", command(heir, "restore", self.backup, "--lost-files", code=1))
+                command(heir, "proceed", "--yes")
+            self.assertIn("1 lost attachments are back", command(heir, "restore", self.backup, "--lost-files"))
+            self.assert_serves_picture(heir)
+            heir.stop()
 
     def test_a_copy_does_not_sweep_the_uploads_of_the_original(self) -> None:
         self.begin()

@@ -8,7 +8,7 @@
  *   - An entry leaves the list only when the file is intact again, or is no longer wanted.  Only a
  *     slot's leader decides the latter, because another replica may lag.
  *   - Nothing is listed while the folder as a whole is in trouble, which the verdict says anyway.
- *   - A copy of the cluster has other records, so it leaves the original's lists as they are.
+ *   - A copy of the cluster has other records, so only the folder's owner lists a loss there.
  *   - The thread changes no attachment, and deletes none. */
 #include "node/files/check.h"
 
@@ -37,11 +37,14 @@
 /* A file may have been replaced so long before its entry, while the old one was being read. */
 #define READING_S 60
 #define SAME_PASS_MS 60000
+#define NOT_LISTED UINT64_MAX
 
 struct wk_file_check {
     wkim_node *node;
     const char *root;
     struct wk_task task;
+    /* As the folder's owner, the thread has looked for all carried files of this restore. */
+    _Atomic uint64_t listed_epoch;
     /* These belong to the thread. */
     uint64_t review_at_ms;
     uint64_t epoch; /* It has seen this restore. */
@@ -62,12 +65,34 @@ bool wk_file_digests_are_on(const wkim_node *n)
     return n && n->level >= WK_LEVEL_9;
 }
 
+static bool check_can_see(enum wk_file_trouble trouble)
+{
+    return trouble == WK_FILES_WELL || trouble == WK_FILES_FULL || trouble == WK_FILES_FAILING;
+}
+
 static bool check_may_judge(struct wk_file_check *c)
 {
-    const enum wk_file_trouble trouble = wk_file_dir_state(c->node->file_dir).trouble;
-
     return !c->task.stop && wk_file_ownership(c->node).state != WK_CLAIM_ELSEWHERE &&
-           (trouble == WK_FILES_WELL || trouble == WK_FILES_FULL || trouble == WK_FILES_FAILING);
+           check_can_see(wk_file_dir_state(c->node->file_dir).trouble);
+}
+
+/* A state from before a restore or the operator's choice says nothing about the folder now. */
+static enum wk_claim_state check_claim(const struct wk_file_check *c)
+{
+    const struct wk_file_ownership o = wk_file_ownership(c->node);
+
+    return o.is_choosing || o.restore != im_restored_epoch(c->node->im) ? WK_CLAIM_UNKNOWN
+                                                                        : o.state;
+}
+
+static bool check_owns(const struct wk_file_check *c)
+{
+    return check_claim(c) == WK_CLAIM_OWNER;
+}
+
+static bool check_has_listed(const struct wk_file_check *c)
+{
+    return c->listed_epoch == im_restored_epoch(c->node->im);
 }
 
 /* A path that is too long becomes empty. */
@@ -94,17 +119,13 @@ static int check_size(const struct wk_file_check *c, const char *id, uint64_t *b
 /* After a failure, a loss is kept in memory. */
 static int check_put_lost(const struct wk_file_check *c, const struct wk_listed_file *f)
 {
-    const enum wk_claim_state state = wk_file_ownership(c->node).state;
-
-    return state == WK_CLAIM_COPY || state == WK_CLAIM_REHEARSAL ? EROFS
-                                                                 : wk_listed_put(c->root, f);
+    return check_owns(c) ? wk_listed_put(c->root, f) : EROFS;
 }
 
 /* Returns whether the entry has gone. */
 static bool check_drop(const struct wk_file_check *c, const struct wk_listed_file *f)
 {
-    return wk_file_ownership(c->node).state == WK_CLAIM_OWNER &&
-           wk_listed_drop(c->root, f->list, f->id);
+    return check_owns(c) && wk_listed_drop(c->root, f->list, f->id);
 }
 
 /* ---- entries that are not in the folder ------------------------------------------------------ */
@@ -325,6 +346,8 @@ static void check_carried(struct wk_file_check *c, const struct wk_listed_file *
 static void check_records(struct wk_file_check *c)
 {
     struct batch *b = wk_calloc(1, sizeof(*b));
+    const uint64_t epoch = im_restored_epoch(c->node->im);
+    const bool has_owned = check_owns(c);
 
     for (; b && b->slot < wk_cluster_slot_count(c->node->cluster); b->slot++) {
         char after[IM_FILE_ID_BYTES + 1] = "";
@@ -338,7 +361,19 @@ static void check_records(struct wk_file_check *c)
             memcpy(after, b->files[RECORDS_BATCH - 1].id, sizeof(after));
         } while (b->n == RECORDS_BATCH && check_may_judge(c));
     }
+    if (b && has_owned && check_owns(c) && check_may_judge(c))
+        c->listed_epoch = epoch;
     wk_free(b);
+}
+
+/* Memory holds only some of the losses, so a cluster that has become the owner looks again. */
+static bool check_must_list(struct wk_file_check *c)
+{
+    const bool owns = check_owns(c);
+
+    if (!owns)
+        c->listed_epoch = NOT_LISTED;
+    return owns && !check_has_listed(c);
 }
 
 /* ---- the bytes ------------------------------------------------------------------------------- */
@@ -401,8 +436,11 @@ static uint64_t check_visit(void *user, const char *id)
     const uint64_t due_ms = w->began_ms + w->bytes / (rate / 1000);
 
     do {
-        if (wk_now_ms() >= c->review_at_ms + REVIEW_MS && check_may_judge(c))
-            check_review(c);
+        if (wk_now_ms() < c->review_at_ms + REVIEW_MS || !check_may_judge(c))
+            continue;
+        if (check_must_list(c))
+            check_records(c);
+        check_review(c);
     } while (wk_now_ms() < due_ms && wk_task_sleep(&c->task, REVIEW_MS / 10));
     return bytes;
 }
@@ -443,7 +481,7 @@ void wk_file_check_ask(wkim_node *n, enum wk_file_pass pass)
 }
 
 /* A node looks for its files after a restore, and reads all whenever it verifies its tables. */
-static enum wk_file_pass check_take_pass(struct wk_file_check *c)
+static enum wk_file_pass check_take_pass(struct wk_file_check *c, bool must_list)
 {
     wkim_node *n = c->node;
     const uint64_t epoch = im_restored_epoch(n->im);
@@ -454,7 +492,7 @@ static enum wk_file_pass check_take_pass(struct wk_file_check *c)
         c->verified_ms = verifies_ms;
         c->wanted = WK_FILE_PASS_ALL;
     }
-    if (!c->wanted && epoch != c->epoch)
+    if (!c->wanted && (must_list || epoch != c->epoch))
         c->wanted = WK_FILE_PASS_RECORDS;
     const enum wk_file_pass pass = c->running = c->wanted;
 
@@ -495,9 +533,11 @@ static void *check_run(void *arg)
 
     (void)pthread_setname_np(pthread_self(), "wk-files-check");
     while (wk_task_sleep(&c->task, REVIEW_MS)) {
+        const bool must_list = check_must_list(c);
+
         if (!wkim_node_ready(c->node) || wk_node_is_restoring(c->node) || !check_may_judge(c))
             continue;
-        const enum wk_file_pass pass = check_take_pass(c);
+        const enum wk_file_pass pass = check_take_pass(c, must_list);
 
         if (pass)
             check_pass(c, pass);
@@ -524,6 +564,47 @@ struct wk_file_losses wk_file_check_losses(const wkim_node *n)
     return losses;
 }
 
+static bool check_keeps_a_loss(struct wk_file_check *c)
+{
+    bool found = false;
+
+    pthread_mutex_lock(&c->lock);
+    for (size_t i = 0; !found && i < c->pending.n / sizeof(struct wk_listed_file); i++)
+        found = ((const struct wk_listed_file *)c->pending.p)[i].list == WK_FILES_LOST;
+    pthread_mutex_unlock(&c->lock);
+    return found;
+}
+
+int wk_file_check_vouch(const wkim_node *n)
+{
+    struct wk_file_check *c = n->file_check;
+
+    if (!c)
+        return wk_refuse(WKIM_ECONFIG, "the node keeps no attachments in a folder");
+    if (im_is_rehearsal(n->im))
+        return wk_refuse(WKIM_EDENIED, "a rehearsal brings no attachments back");
+    if (wk_node_is_restoring(n))
+        return wk_refuse(WKIM_EBUSY, "the restore of the cluster has not finished");
+    const struct wk_file_state folder = wk_file_dir_state(n->file_dir);
+    const enum wk_claim_state claim = check_claim(c);
+
+    if (!check_can_see(folder.trouble))
+        return wk_refuse(WKIM_EBUSY, "the lost attachments are not known: %s", folder.cause);
+    if (claim == WK_CLAIM_ELSEWHERE)
+        return wk_refuse(WKIM_EBUSY,
+                         "the folder at files.dir is not this cluster's. Mount its volume, or run "
+                         "`wkim-server proceed` to go on with this folder. Then repeat this");
+    if (claim != WK_CLAIM_OWNER && claim != WK_CLAIM_UNKNOWN)
+        return wk_refuse(WKIM_EBUSY,
+                         "another cluster may be using files.dir, and may have deleted or erased "
+                         "these files. If it is gone for good, run `wkim-server proceed`, and "
+                         "repeat this");
+    if (claim != WK_CLAIM_OWNER || !check_has_listed(c) || check_keeps_a_loss(c))
+        return wk_refuse(WKIM_EAGAIN, "the node has not yet listed the lost attachments in "
+                                      "files.dir. If `status` shows no cause, repeat this later");
+    return WKIM_OK;
+}
+
 /* ---- beginning and end ----------------------------------------------------------------------- */
 
 int wk_file_check_start(wkim_node *n, wkim_error *err)
@@ -537,6 +618,7 @@ int wk_file_check_start(wkim_node *n, wkim_error *err)
     const struct wk_verify_status last = wk_verify_status(n->cluster);
 
     c->node = n;
+    c->listed_epoch = NOT_LISTED;
     c->verified_ms = last.finished_ms ? last.started_ms : 0;
     c->root = wk_file_dir_path(n);
     c->wanted = WK_FILE_PASS_RECORDS;

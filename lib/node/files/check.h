@@ -38,4 +38,7 @@ struct wk_file_losses {
     bool is_verifying; /* A pass that reads all files has yet to end. */
 };
 struct wk_file_losses wk_file_check_losses(const wkim_node *n);
+/* Whether the folder's list has all losses that this node knows, so that a restore can go by it.
+ * WKIM_EAGAIN: the node is still making it.  Every refusal has its cause in wkim_last_error. */
+int wk_file_check_vouch(const wkim_node *n);
 #endif

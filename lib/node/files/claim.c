@@ -13,69 +13,13 @@
  *   - Silence counts only if the owner has promised renewals.  No wall clock is asked. */
 #include "node/files/claim.h"
 
-#include <inttypes.h>
-#include <stddef.h>
-#include <stdlib.h>
-
 #include "base/hash.h"
 #include "base/level.h"
 
 #define RENEWALS_PER_LEASE 60
 #define PERIOD_MS_MIN 200
-#define DAMAGED 1 /* No real id has this value. */
 
 /* ---- the mark -------------------------------------------------------------------------------- */
-
-static const struct {
-    const char *name;
-    size_t at;
-} lines[] = {
-    { "place", offsetof(struct wk_mark, place) },
-    { "owner", offsetof(struct wk_mark, owner) },
-    { "renewals", offsetof(struct wk_mark, renewals) },
-    { "beat", offsetof(struct wk_mark, beat) },
-    { "rival", offsetof(struct wk_mark, rival) },
-    { "dismissed", offsetof(struct wk_mark, dismissed) },
-    { "lease", offsetof(struct wk_mark, lease_s) },
-    { "level", offsetof(struct wk_mark, level) },
-};
-#define LINES (sizeof(lines) / sizeof(lines[0]))
-
-void wk_mark_format(struct wk_buf *out, const struct wk_mark *m)
-{
-    for (size_t i = 0; i < LINES; i++) {
-        uint64_t value;
-
-        memcpy(&value, (const char *)m + lines[i].at, sizeof(value));
-        wk_buf_printf(out, "%s %" PRIu64 "\n", lines[i].name, value);
-    }
-}
-
-/* Later releases may append lines. */
-struct wk_mark wk_mark_parse(const char *text)
-{
-    const struct wk_mark damaged = {
-        .place = DAMAGED, .owner = DAMAGED, .beat = DAMAGED, .lease_s = WK_CLAIM_LEASE_S
-    };
-    struct wk_mark m;
-
-    for (size_t i = 0; i < LINES; i++) {
-        const size_t n = strlen(lines[i].name);
-        char *end;
-
-        if (strncmp(text, lines[i].name, n) != 0 || text[n] != ' ')
-            return damaged;
-        const uint64_t value = strtoull(text + n, &end, 10);
-
-        if (*end != '\n')
-            return damaged;
-        memcpy((char *)&m + lines[i].at, &value, sizeof(value));
-        text = end + 1;
-    }
-    const bool is_whole = m.place && m.owner && m.beat && m.lease_s && m.lease_s <= UINT32_MAX;
-
-    return is_whole ? m : damaged;
-}
 
 uint64_t wk_claim_period_ms(const struct wk_mark *m)
 {
@@ -155,9 +99,15 @@ bool wk_claim_may_create(const struct wk_claim_facts *f)
     return !claim_expects_files(f, &r);
 }
 
+/* The note of a restore is for the cluster that it has made, and not for an empty one. */
+static enum wk_filled claim_filled(const struct wk_claim_facts *f, const struct im_owner *r)
+{
+    return f->epoch && r->role == IM_OWNER_WATCHES ? f->filled : WK_FILLED_NOT;
+}
+
 static bool claim_is_elsewhere(const struct wk_claim_facts *f, const struct im_owner *r)
 {
-    if (!claim_expects_files(f, r))
+    if (!claim_expects_files(f, r) || claim_filled(f, r))
         return false;
     if (f->has_mark)
         return r->is_marked && f->mark.place != r->place && f->mark.beat != r->replaces;
@@ -168,6 +118,9 @@ static bool claim_is_elsewhere(const struct wk_claim_facts *f, const struct im_o
 static bool claim_is_free(const struct wk_claim_facts *f, const struct im_owner *r)
 {
     if (f->has_mark) {
+        /* The mark's cluster had no file there, and would have renewed the mark at a start. */
+        if (claim_filled(f, r) == WK_FILLED_VACANT && f->mark.level >= WK_LEVEL_9)
+            return true;
         /* These nodes made the folder as an empty cluster, and a restore has filled it since. */
         return r->role != IM_OWNER_OWNS && f->mark.owner == f->held_id &&
                f->mark.place != r->place && (!f->is_empty || !f->has_records);
@@ -188,8 +141,18 @@ static void claim_take(const struct wk_claim_facts *f, struct im_owner *r)
 {
     claim_move(r, IM_OWNER_OWNS);
     r->replaces = f->has_mark ? f->mark.beat : NO_MARK;
-    if (f->has_mark && f->mark.place != DAMAGED)
+    if (f->has_mark && f->mark.place != WK_MARK_DAMAGED)
         r->place = f->mark.place;
+}
+
+/* The place gets the id that the cluster's backups have, so a further restore recognises it. */
+static void claim_take_free(const struct wk_claim_facts *f, struct im_owner *r)
+{
+    const uint64_t place = r->place;
+
+    claim_take(f, r);
+    if (r->is_marked)
+        r->place = place;
 }
 
 /* The other side of a dispute learns from the mark that it has lost.  Outside a dispute, a cluster
@@ -297,7 +260,7 @@ struct wk_claim wk_claim_decide(const struct wk_claim_facts *f)
     if (f->is_chosen) {
         claim_choose(f, r);
     } else if (claim_is_free(f, r)) {
-        claim_take(f, r);
+        claim_take_free(f, r);
     } else if (claim_is_elsewhere(f, r)) {
         c.state = WK_CLAIM_ELSEWHERE;
         return c;

@@ -1,23 +1,8 @@
 /* The rules that decide which cluster may delete in a folder or bucket.  Pure. */
 #ifndef WK_NODE_FILES_CLAIM_H
 #define WK_NODE_FILES_CLAIM_H
+#include "backup/mark.h"
 #include "im/owner.h"
-
-#define WK_CLAIM_LEASE_S 3600
-
-/* The mark in the folder or bucket.  No id is 0. */
-struct wk_mark {
-    uint64_t place, owner;
-    uint64_t renewals;  /* as in the owner's record when it wrote this */
-    uint64_t beat;      /* Each renewal draws it at random. */
-    uint64_t rival;     /* This cluster says that the place is its own, unless it is 0. */
-    uint64_t dismissed; /* The operator has decided against this cluster, unless it is 0. */
-    uint64_t lease_s;   /* The owner renews the mark many times within this time. */
-    uint64_t level;     /* Below 9 the owner may roll back to a release that renews nothing. */
-};
-void wk_mark_format(struct wk_buf *out, const struct wk_mark *m);
-/* Text that is no mark gives a mark of no known place and owner. */
-struct wk_mark wk_mark_parse(const char *text);
 
 enum wk_claim_state {
     WK_CLAIM_UNKNOWN,
@@ -52,6 +37,7 @@ struct wk_claim_facts {
     bool renews_now;    /* The process has not renewed the mark yet. */
     bool is_new;        /* A node has begun the folder from nothing, and nobody has marked it. */
     bool is_empty;      /* It has no files.  This is needed only while the cluster is no owner. */
+    enum wk_filled filled; /* A restore has filled the folder since the mark's last renewal. */
 };
 
 /* The record is stored first, and the mark is written only if that succeeds. */

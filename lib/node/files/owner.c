@@ -12,6 +12,7 @@
 #include <stdlib.h>
 #include <sys/stat.h>
 
+#include "backup/files.h"
 #include "base/cursor.h"
 #include "base/folder.h"
 #include "base/level.h"
@@ -22,7 +23,6 @@
 #include "node/files/owner_state.h"
 #include "node/reply.h"
 
-#define MARK_OBJECT "meta/owner"
 #define STARTING_MS 50
 #define LOOK_MS 2000
 #define AWAIT_MS 2000
@@ -220,7 +220,7 @@ static int owner_read_mark(struct wk_file_owner *o, struct wk_claim_facts *f, wk
     int rc = WKIM_OK;
 
     if (f->is_bucket) {
-        rc = wk_objects_get(&o->bucket, MARK_OBJECT, &text, err);
+        rc = wk_objects_get(&o->bucket, WK_MARK_NAME, &text, err);
     } else {
         const int error = wk_layout_get_mark(wk_file_dir_path(o->node), &text, &f->is_new);
 
@@ -233,6 +233,8 @@ static int owner_read_mark(struct wk_file_owner *o, struct wk_claim_facts *f, wk
     f->has_mark = rc == WKIM_OK;
     if (f->has_mark)
         f->mark = wk_mark_parse((const char *)text.p);
+    if (!f->is_bucket)
+        f->filled = wk_filled_get(wk_file_dir_path(o->node), f->mark.beat);
     wk_buf_fini(&text);
     return rc == WKIM_ENOTFOUND ? WKIM_OK : rc;
 }
@@ -244,7 +246,7 @@ static int owner_write_mark(struct wk_file_owner *o, const struct wk_mark *mark,
 
     wk_mark_format(&text, mark);
     if (!text.oom && o->place == IM_OWNER_OF_BUCKET) {
-        rc = wk_objects_replace(&o->bucket, MARK_OBJECT, wk_buf_slice(&text), err);
+        rc = wk_objects_replace(&o->bucket, WK_MARK_NAME, wk_buf_slice(&text), err);
     } else if (!text.oom) {
         const int error =
             wk_layout_put_mark(wk_file_dir_writer(o->node->file_dir), wk_buf_slice(&text));
@@ -269,7 +271,7 @@ static int owner_look_for_files(struct wk_file_owner *o, struct wk_claim_facts *
         f->is_empty = found == 0;
         return found < 0 && found != WKIM_EUNSUPPORTED ? found : WKIM_OK;
     }
-    const int error = wk_layout_has_file(wk_file_dir_path(o->node), &has_file);
+    const int error = wk_files_find_uploader(wk_file_dir_path(o->node), &has_file);
 
     f->is_empty = !has_file;
     return error ? owner_fail_in_folder(err, error) : WKIM_OK;
@@ -344,7 +346,7 @@ static int owner_gather(struct wk_file_owner *o, struct wk_claim_facts *f, wkim_
 struct look {
     bool is_asked, is_chosen;
     enum wk_claim_state state;
-    uint64_t wait_s;
+    uint64_t wait_s, restore;
     bool goes_on; /* The decision has had an effect that the next step must see. */
     wkim_error failure, write_failure;
 };
@@ -374,6 +376,8 @@ static int owner_act(struct wk_file_owner *o, const struct wk_claim_facts *f, st
         owner_write_mark(o, &c.mark, &l->write_failure) == WKIM_OK) {
         l->goes_on = !f->has_mark || c.state == WK_CLAIM_UNKNOWN;
         o->has_renewed = true;
+        if (f->filled && f->mark.beat != c.mark.beat)
+            wk_filled_drop(wk_file_dir_path(o->node), f->mark.beat);
         if (o->watch.beat != c.mark.beat)
             o->watch.since_ms = wk_now_ms();
         o->watch.beat = c.mark.beat;
@@ -431,10 +435,12 @@ static void owner_publish(struct wk_file_owner *o, const struct look *l, int rc)
     if (rc == WKIM_OK) {
         o->shown.state = l->state;
         o->shown.wait_s = l->wait_s;
+        o->shown.restore = l->restore;
     }
     o->result = l->failure;
     o->result.code = rc;
     o->is_chosen |= l->is_chosen && rc == WKIM_ECONFLICT;
+    o->shown.is_choosing = o->is_chosen;
     if (!*cause || !o->failing_since_ms)
         o->failing_since_ms = *cause ? wk_now_ms() : 0;
     const bool lasts = *cause && wk_now_ms() > o->failing_since_ms + FAILURE_SHOWN_AFTER_MS;
@@ -450,7 +456,7 @@ static void owner_publish(struct wk_file_owner *o, const struct look *l, int rc)
 /* Returns the time until the next look.  Each request to a bucket has a price. */
 static uint64_t owner_look(struct wk_file_owner *o)
 {
-    struct look l = { .goes_on = true };
+    struct look l = { .goes_on = true, .restore = im_restored_epoch(o->node->im) };
     int rc = WKIM_OK;
 
     pthread_mutex_lock(&o->lock);

@@ -26,6 +26,8 @@ struct wk_file_ownership {
     bool has_versions; /* An answer of the bucket has shown that, usually one about the mark. */
     bool is_decided;   /* The node has read the cluster's record, so may_create is known. */
     bool may_create;   /* as wk_claim_may_create */
+    bool is_choosing;  /* The operator has chosen this cluster, and `state` is from before. */
+    uint64_t restore;  /* This was im_restored_epoch before that look. */
     uint64_t wait_s;   /* With WK_CLAIM_WAITS, the lease ends after this time. */
     char failure[160]; /* The mark has not been read or renewed for a long time, for this cause. */
 };

@@ -99,7 +99,7 @@ void wk_file_owner_choose(wkim_node *n)
     struct wk_file_owner *o = n->file_owner;
 
     pthread_mutex_lock(&o->lock);
-    o->is_chosen = o->is_asked = true;
+    o->shown.is_choosing = o->is_chosen = o->is_asked = true;
     pthread_cond_broadcast(&o->stepped);
     pthread_mutex_unlock(&o->lock);
 }

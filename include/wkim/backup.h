@@ -179,7 +179,8 @@ typedef struct wkim_restore_options {
     /* The attachments go into this configuration's files.dir.  NULL: that of an embedded node.  If
      * a running node's folder is not mounted here, the restore fails with WKIM_EIO before it
      * begins.  A host that has neither that path nor dataDir leaves them out, unless files_from is
-     * set. */
+     * set.  A folder that another cluster may be using gets none, and if it lacks any, left_out
+     * and `note` say so. */
     const wkim_config *config;
     const char *files_from;   /* the saved attachments; NULL: the subfolder `files` of dir */
     wkim_backup_files *files; /* gets the result, and needs its size; may be NULL */
@@ -192,7 +193,9 @@ typedef struct wkim_restore_options {
     int32_t quick; /* not 0: a check does not read the attachments, so it finds no damaged ones */
     /* Not 0: wkim_restore brings back only the attachments that the verdict calls lost, also while
      * the cluster serves.  It needs config or an embedded node, and no data_dir.  dir may also be a
-     * folder of backups.  Those that no backup has intact count as `missing`. */
+     * folder of backups.  Those that no backup has intact count as `missing`.  Only a
+     * cluster that owns the folder lists its losses.  An embedded node waits for that list, or
+     * fails with the cause.  Without one, the call goes by what the folder lists now. */
     int32_t lost_files;
     /* Not 0: the result is a copy for a trial.  It never deletes attachments, sends no webhooks or
      * notifications, and makes no backups.  It is at the newest feature level, which `node` must

@@ -1,5 +1,5 @@
-/* The mark of a folder or bucket (node/files/claim.c), and the note that a restore leaves beside it.
- * Any thread.  The calls with a `root` block. */
+/* The mark of a folder or bucket (node/files/claim.c), and the note that a restore leaves beside
+ * it. Any thread.  The calls with a `root` block. */
 #ifndef WK_BACKUP_MARK_H
 #define WK_BACKUP_MARK_H
 #include "base/buf.h"
@@ -29,7 +29,8 @@ enum wk_filled {
     WK_FILLED_BESIDE, /* The other cluster may have files there. */
     WK_FILLED_VACANT  /* The restore found no file there. */
 };
-/* `beat` is 0 for a folder without a mark.  The first returns false, and leaves the cause in errno. */
+/* `beat` is 0 for a folder without a mark.  The first returns false, and leaves the cause in errno.
+ */
 bool wk_filled_put(const char *root, uint64_t beat, enum wk_filled how);
 enum wk_filled wk_filled_get(const char *root, uint64_t beat);
 void wk_filled_drop(const char *root, uint64_t beat);

@@ -255,7 +255,8 @@ static int files_withhold(struct wk_restore_files *f, wkim_error *err)
     f->result.left_out = WKIM_LEFT_OUT_FOLDER;
     wk_later_tell(&(struct wk_later){ .o = f->o },
                   "nothing was copied into %s, because another cluster may be using it. It lacks "
-                  "%" PRIu64 " of the backup's attachments, which may have been deleted or erased%s",
+                  "%" PRIu64
+                  " of the backup's attachments, which may have been deleted or erased%s",
                   f->to, f->withheld,
                   f->o->rehearsal ? ""
                                   : ". If that cluster is gone for good, run `wkim-server proceed` "

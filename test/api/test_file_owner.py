@@ -1,6 +1,7 @@
 """The owner of a folder, and buckets with versions or with odd listings.  test/deploy has the same on SeaweedFS."""
 import pathlib
 import shutil
+import subprocess
 import tempfile
 import unittest
 from typing import Any
@@ -86,8 +87,9 @@ class InFolder(OwnerChecks, unittest.TestCase):
 
         erase(self.original, "ann")
         self.original.stop()
-        for path in *self.folder.glob("meta/erased-*"), *self.folder.glob("?" * 32):   # The note ends after two weeks.
-            shutil.rmtree(path) if path.is_dir() else path.unlink()
+        next(self.folder.glob("meta/erased-*")).unlink()   # This note ends after two weeks.
+        for uploader in self.folder.glob("?" * 32):   # An empty folder is still the original's.
+            shutil.rmtree(uploader)
         for flags in [], ["--rehearsal"]:
             command(self.another(), "restore", self.backup, *flags)
             self.assertEqual(self.kept(), set())
@@ -126,6 +128,18 @@ class InFolder(OwnerChecks, unittest.TestCase):
             await_trouble(self.original.start(), "attachments_waiting")
             self.assert_serves_picture(self.original)
             Owner(self.original, "bob").store(b"new")
+
+    @srv.privileged
+    def test_a_share_that_is_mounted_beside_the_data_may_be_the_originals(self) -> None:
+        self.begin()
+        self.delete_picture()
+        copy = self.another()
+        mount = copy.root / "data/files"
+        mount.mkdir(parents=True)
+        subprocess.run(["mount", "--bind", self.folder, mount], check=True)
+        self.addCleanup(subprocess.run, ["umount", "-l", mount], check=True)
+        self.assertIn("another cluster may be using", command(copy, "restore", self.backup, "--set", "files.dir=files"))
+        self.assertNotIn(self.picture, self.kept())
 
     def begin_empty(self) -> None:
         """All volumes are lost, and a server has run without them."""

@@ -587,20 +587,6 @@ int wk_layout_put_mark(struct wk_file_writer *w, wkim_slice text)
     return error;
 }
 
-int wk_layout_has_file(const char *root, bool *found)
-{
-    DIR *dir = opendir(root);
-    int error = 0;
-
-    *found = false;
-    if (!dir)
-        return errno;
-    for (const struct dirent *entry; !*found && (entry = wk_folder_next(dir, &error));)
-        *found = strspn(entry->d_name, "0123456789abcdef") == IM_FILE_PART;
-    closedir(dir);
-    return error;
-}
-
 /* ---- beacons --------------------------------------------------------------------------------- */
 
 /* A copy of the cluster has the same node ids, so each process has a beacon of its own. */

@@ -71,8 +71,6 @@ int wk_layout_sweep(const struct wk_file_writer *w, uint64_t age_ms);
  * one.  *is_new says that a node has begun the folder from nothing, and has not marked it yet. */
 int wk_layout_get_mark(const char *root, struct wk_buf *out, bool *is_new);
 int wk_layout_put_mark(struct wk_file_writer *w, wkim_slice text);
-/* Finds out whether anybody has stored a file in the folder. */
-int wk_layout_has_file(const char *root, bool *found);
 
 /* A node writes a new `count` now and then, so a copy of the folder soon has an old one. */
 struct wk_file_beacon {

@@ -465,7 +465,8 @@ static int backup_await_lost_list(const wkim_config *cfg)
         json_t *answer = NULL;
         const int rc = wk_ask(cfg, "/cluster/backup", NULL, &answer);
         const json_t *wait = json_object_get(answer, "lost_files_wait");
-        const char *why = json_string_value(wait ? wait : json_object_get(answer, "lost_files_error"));
+        const char *why =
+            json_string_value(wait ? wait : json_object_get(answer, "lost_files_error"));
         const bool waits = wait && i < LOST_LIST_ASKS;
         const int code = rc < 0 ? 2 : rc || why;
 

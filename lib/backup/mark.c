@@ -64,8 +64,8 @@ struct wk_mark wk_mark_parse(const char *text)
 
 /* The name says all, so a node need not be allowed to read what root has written.  A path that is
  * too long becomes empty. */
-static const char *filled_path(char path[PATH_MAX], const char *root, uint64_t beat,
-                               enum wk_filled how)
+static const char *mark_note_path(char path[PATH_MAX], const char *root, uint64_t beat,
+                                  enum wk_filled how)
 {
     const char *kind = how == WK_FILLED_VACANT ? "vacant" : "filled";
 
@@ -77,7 +77,7 @@ static const char *filled_path(char path[PATH_MAX], const char *root, uint64_t b
 bool wk_filled_put(const char *root, uint64_t beat, enum wk_filled how)
 {
     char path[PATH_MAX];
-    char *slash = strrchr((char *)filled_path(path, root, beat, how), '/');
+    char *slash = strrchr((char *)mark_note_path(path, root, beat, how), '/');
 
     if (!slash) {
         errno = ENAMETOOLONG;
@@ -91,16 +91,16 @@ enum wk_filled wk_filled_get(const char *root, uint64_t beat)
 {
     char path[PATH_MAX];
 
-    if (wk_folder_has(filled_path(path, root, beat, WK_FILLED_BESIDE)) > 0)
+    if (wk_folder_has(mark_note_path(path, root, beat, WK_FILLED_BESIDE)) > 0)
         return WK_FILLED_BESIDE;
-    return wk_folder_has(filled_path(path, root, beat, WK_FILLED_VACANT)) > 0 ? WK_FILLED_VACANT
-                                                                              : WK_FILLED_NOT;
+    return wk_folder_has(mark_note_path(path, root, beat, WK_FILLED_VACANT)) > 0 ? WK_FILLED_VACANT
+                                                                                 : WK_FILLED_NOT;
 }
 
 void wk_filled_drop(const char *root, uint64_t beat)
 {
     char path[PATH_MAX];
 
-    (void)unlink(filled_path(path, root, beat, WK_FILLED_BESIDE));
-    (void)unlink(filled_path(path, root, beat, WK_FILLED_VACANT));
+    (void)unlink(mark_note_path(path, root, beat, WK_FILLED_BESIDE));
+    (void)unlink(mark_note_path(path, root, beat, WK_FILLED_VACANT));
 }

@@ -181,6 +181,8 @@ class Restores(Cluster):
         script = f"cat {whole} | ./restore.sh - --files-from backups/{whole.parent.name}/files\necho the next line\n"
         self.assertIn("the next line", self.type(f"bash -e <<'END'\n{script}END"))
         self.assert_restored()
+        file = attach(self.node, token=self.token)  # The folder that the empty cluster has made is now this one's.
+        self.assertEqual(download(self.node, file, token=self.token), (200, "hello"))
 
 
 class Routines(Cluster):

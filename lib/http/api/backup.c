@@ -136,7 +136,8 @@ void wk_api_backup_status(struct wk_req *r)
     const int rc = wk_file_dir_path(wk_req_node(r)) ? wk_file_check_vouch(wk_req_node(r)) : WKIM_OK;
 
     if (rc != WKIM_OK)
-        (void)json_object_set_new(answer, rc == WKIM_EAGAIN ? "lost_files_wait" : "lost_files_error",
+        (void)json_object_set_new(answer,
+                                  rc == WKIM_EAGAIN ? "lost_files_wait" : "lost_files_error",
                                   json_string(wkim_last_error()->text));
     wk_respond(r, 200, answer);
 }

@@ -5,7 +5,7 @@ import path from 'node:path';
 import { TEXTS } from '../../server/web/chatdemo/texts.js';
 import { FILM, POSITIONS, WEBP, mp4, png, tagged } from '../app/samples.mjs';
 import { eventually, say, sendFiles, states } from './chatdemo.mjs';
-import { chatIn, set, visit } from './visit.mjs';
+import { chatIn, row, set, visit } from './visit.mjs';
 
 const fileOf = (name, mimeType, buffer) => ({ name, mimeType, buffer });
 const REPORT = fileOf('report.pdf', 'application/pdf', Buffer.from('The report'));
@@ -158,8 +158,84 @@ function leaving(scene, site, more) {
   }, host[site], more);
 }
 
+// It runs in the frame. No picture is decoded, and so none is prepared, until `decode` is called.
+function holdPictures() {
+  const [{ createImageBitmap }, allowed] = [window, new Promise((done) => { window.decode = done; })];
+  window.createImageBitmap = (...all) => allowed.then(() => createImageBitmap(...all));
+}
+
+function unprepared(scene) {
+  const [{ host }, { open, names }] = [scene, toolsOf(scene)];
+  const photos = ['hut.png', 'lake.png'].map((name) => fileOf(name, 'image/png', png(2, 2, () => stripes(2, [255, 0, 0], [0, 255, 0]))));
+  const draftOf = async (chat) => [await chat.locator('#lost-files:not([hidden]) bdi').allTextContents(), await chat.inputValue('#compose')];
+  const sendHeld = async (chat, files) => {
+    await chat.evaluate(holdPictures);
+    await chat.setInputFiles('#file', files);
+    for (const text of ['The trip', 'Later']) await say(chat, text);
+  };
+  const reload = (page) => page.reload().then(() => chatIn(page));
+  async function remount(page, without = '') {
+    await page.$eval('wkim-chat', (old, dropped) => {
+      const next = old.cloneNode();
+      if (dropped) next.removeAttribute(dropped);
+      old.replaceWith(next);
+    }, without);
+    return chatIn(page);
+  }
+  const interrupted = (uid, site, leave) => open(uid, async (chat, page) => {
+    await sendHeld(chat, [REPORT, ...photos]);
+    await chat.fill('#compose', 'Half a');
+    let again = await leave(page);
+    const shown = [['report.pdf', 'hut.png', 'lake.png'], 'The trip\nLater\nHalf a'];
+    await eventually(() => draftOf(again), shown);
+    again = await remount(page);
+    await eventually(async () => [await draftOf(again), await names(uid)], [shown, []]);
+    await again.setInputFiles('#file', photos);
+    await again.click('#send');
+    await eventually(async () => [await states(again), await draftOf(again)], [['sent', 'sent', 'sent'], [['report.pdf'], '']]);
+    await again.click('#lost-files button');
+    again = await remount(page);
+    await eventually(async () => [await draftOf(again), await names(uid)], [[[], ''], ['hut.png', 'lake.png', shown[1]]]);
+  }, host[site]);
+  return {
+    'unprepared files and the texts behind them are shown as not sent after the element was removed': () => interrupted('uma', 'same', remount),
+    'unprepared files are shown as not sent after a removal on another site': () => interrupted('udo', 'other', remount),
+    'unprepared files are shown as not sent after a reload': () => interrupted('ulf', 'other', (page) => {
+      page.on('dialog', (question) => question.accept());
+      return reload(page);
+    }),
+
+    'the list names a chat whose unprepared files were not sent, also a new one': () => open('ute', async (chat, page) => {
+      await sendHeld(chat, photos);
+      const again = await remount(page, 'user');
+      await eventually(() => again.locator(`${row('seller')} .digest.failed`).allTextContents(), [TEXTS.en.someNotSent]);
+      await again.click(row('seller'));
+      await again.click('#lost-files button');
+      await eventually(() => again.locator('.digest.failed').count(), 0);
+    }),
+
+    'unprepared files are sent in order while another chat is open, and do not return to the draft': () => open('uwe', async (chat, page) => {
+      await sendHeld(chat, photos);
+      await set(page, { user: 'courier' });
+      await eventually(async () => (await chat.textContent('#app')).includes('courier'), true);
+      await chat.evaluate(() => window.decode());
+      await eventually(() => names('uwe'), ['hut.png', 'lake.png', 'The trip', 'Later']);
+      await set(page, { user: 'seller' });
+      const again = await remount(page);
+      await eventually(async () => [await states(again), await draftOf(again)], [['sent', 'sent', 'sent', 'sent'], [[], '']]);
+    }),
+
+    'the caption of an unprepared file returns to the field if the user then keeps the file back': () => open('una', async (chat) => {
+      await sendHeld(chat, fileOf('hut.heic', 'image/heic', Buffer.from('ftypheic')));
+      await chat.evaluate(() => window.decode());
+      await chat.click('dialog .quiet');
+      await eventually(async () => [await draftOf(chat), await names('una')], [[[], 'The trip'], ['Later']]);
+    }),
+  };
+}
+
 export function attachments(scene) {
-  return { ...pictures(scene), ...others(scene),
+  return { ...pictures(scene), ...others(scene), ...unprepared(scene),
     'a file and its caption outlast a navigation during the upload': () => leaving(scene, 'same', ''),
     'a file and its caption outlast a navigation during the upload, with offline': () => leaving(scene, 'same', 'offline'),
     'on another site, they outlast a navigation, or the page asks and they are shown as not sent': () => leaving(scene, 'other', '') };

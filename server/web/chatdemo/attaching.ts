@@ -2,7 +2,7 @@
 // meanwhile, and the user is asked about one that may tell where it was made.
 import { formDialog, idIn, toolButton } from './controls.js';
 import { h, icon, place } from './dom.js';
-import type { Attached } from './drafts.js';
+import type { Attached, Tray } from './drafts.js';
 import { t } from './i18n.js';
 import type { Chat, Mention, Store, View } from './model.js';
 import { sizeText } from './pictures.js';
@@ -79,11 +79,13 @@ interface Attacher {
   nodes: HTMLElement[];
   /** The files that wait for their caption. */
   tray: View;
+  /** Names the files that went with an earlier page. */
+  lost: View;
   hasFiles(): boolean;
   /** Whether a text has to go through `send`, because it is a caption or must not pass files that are still being prepared. */
   takesText(): boolean;
-  /** Queues the tray's files and the text. Resolves with false if a file has dropped out, and the text is therefore not sent. */
-  send(text: string, mention?: Mention): Promise<boolean>;
+  /** Queues the tray's files and the text. If a file drops out, the text is not sent, and returns to the tray. */
+  send(text: string, mention?: Mention): void;
   /** Takes the files that are pasted or dropped into this part of the page. */
   takeFrom(area: HTMLElement): void;
 }
@@ -119,25 +121,54 @@ function listen(area: HTMLElement, allowed: () => boolean, take: (data: DataTran
 }
 
 /** A caption is a text message after its files, which every client can show. The first file answers the draft's quote. */
-function send(store: Store, c: Chat, text: string, mention?: Mention): Promise<boolean> {
-  const tray = store.drafts.tray(c.key);
+function send(store: Store, c: Chat, text: string, mention?: Mention): void {
+  const { connection, drafts } = store;
+  const tray = drafts.tray(c);
   const [files, { reply }] = [tray.files.splice(0), c.draft];
-  tray.sending++;
-  const sent = tray.lastSent.then(async () => {
+  tray.sending.push({ files, text });
+  tray.lastSent = tray.lastSent.then(async () => {
     const contents = (await Promise.all(files.map(({ content }) => content))).filter(Boolean);
+    if (connection.ended) return; // The saved draft tells the next start, unless the user has signed out.
     const isWhole = contents.length === files.length;
-    if (files.length) await store.connection.sendFiles(c, contents, isWhole ? text : '', { mention, reply });
-    else await store.connection.send(c, text, { mention, reply });
+    const queued: Promise<unknown> = files.length ? connection.sendFiles(c, contents, isWhole ? text : '', { mention, reply })
+      : connection.send(c, text, { mention, reply });
+    const isQueued = await queued.then(() => true, (error) => store.problem(error));
+    if (text && !(isWhole && isQueued)) tray.returned.push(text);
+    tray.sending.shift();
+    drafts.saveTray(tray);
     store.jump(c, 'newest');
-    return isWhole;
-  }).finally(() => tray.sending--);
-  tray.lastSent = sent.catch(() => undefined);
-  return sent;
+  }).catch((error) => store.problem(error));
+}
+
+function forgetLost(store: Store, trays: Tray[], isForgotten: (name: string) => boolean): void {
+  for (const tray of trays) {
+    tray.lost = tray.lost.filter((name) => !isForgotten(name));
+    store.drafts.saveTray(tray);
+  }
+  store.emit('list');
+}
+
+/** A chat's notice covers its threads, which may be closed. */
+function lostView(store: Store, c: Chat, onChange: () => void): View {
+  const names = h('ul');
+  const node = h('div', { class: 'row why lost-files', id: idIn(c, 'lost-files'), role: 'alert' }, h('div', null, t('fileLost'), names),
+    toolButton('close', t('close'), () => {
+      forgetLost(store, store.drafts.withLost(c), () => true);
+      onChange();
+    }));
+  return {
+    node,
+    draw() {
+      const lost = c.rootSeq ? [] : store.drafts.withLost(c).flatMap((tray) => tray.lost);
+      node.hidden = !lost.length;
+      if (names.textContent !== lost.join('')) names.replaceChildren(...lost.map((name) => h('li', null, h('bdi', null, name))));
+    },
+  };
 }
 
 /** `allowed` says whether the user can write now. `onChange` is called when the user adds or removes a file. */
 export function attacher(store: Store, c: Chat, allowed: () => boolean, onChange: () => void): Attacher {
-  const tray = store.drafts.tray(c.key);
+  const tray = store.drafts.tray(c);
   const { files } = tray;
   const list = h('ul', { class: 'pasted', id: idIn(c, 'pasted'), 'aria-label': t('pastedFiles') });
   let rows = new Map<Attached, HTMLElement>();
@@ -161,6 +192,7 @@ export function attacher(store: Store, c: Chat, allowed: () => boolean, onChange
     addEventListener('beforeunload', askBeforeLeaving);
     const room = ATTACHED_MAX - files.length;
     added.slice(0, room).forEach(attach);
+    forgetLost(store, store.drafts.withLost(c), (name) => files.some(({ file }) => file.name === name));
     if (added.length > room) store.emit('problem', t('tooManyPasted', { n: ATTACHED_MAX }));
     onChange();
   }
@@ -182,8 +214,9 @@ export function attacher(store: Store, c: Chat, allowed: () => boolean, onChange
   return {
     nodes: [button, input],
     tray: { node: list, draw },
+    lost: lostView(store, c, onChange),
     hasFiles: () => files.length > 0,
-    takesText: () => files.length + tray.sending > 0,
+    takesText: () => files.length + tray.sending.length > 0,
     send: (text, mention) => send(store, c, text, mention),
     takeFrom: (area) => listen(area, allowed, (data) => add(filesIn(store, data))),
   };

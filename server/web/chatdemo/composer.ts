@@ -96,7 +96,8 @@ export function composer(store: Store, c: Chat, onSignIn: () => void): Composer 
     return Boolean(field.value.trim() || files?.hasFiles()) && !tooLong(field.value.trim()) && !waitOf(c);
   }
   function draw(): void {
-    for (const view of [lock, names, quote, files?.tray]) view?.draw();
+    for (const view of [lock, names, quote, files?.tray, files?.lost]) view?.draw();
+    takeBack(store.drafts.tray(c).returned.splice(0));
     store.drafts.save(c, c.type === PERSON ? '' : store.directory.profile(c.id, c.type).name);
     form.hidden = !lock.node.hidden;
     replying.hidden = !draft.reply;
@@ -109,15 +110,16 @@ export function composer(store: Store, c: Chat, onSignIn: () => void): Composer 
     draw();
     field.focus();
   }
-  function returnToDraft(text: string): void {
-    field.value = [text, draft.text].filter(Boolean).join('\n');
+  function takeBack(texts: string[]): void {
+    if (!texts.length) return;
+    field.value = [...texts, draft.text].filter(Boolean).join('\n');
     fit();
   }
   function submit(): void {
     const text = field.value.trim();
     if (!sendable()) return;
     const mention = mentionIn(c, text, draft.named);
-    if (files?.takesText()) store.attempt(files.send(text, mention).then((isSent) => isSent || returnToDraft(text)));
+    if (files?.takesText()) files.send(text, mention);
     else store.send(c, text, { mention, reply: draft.reply });
     field.value = '';
     draft.named.clear();
@@ -139,5 +141,5 @@ export function composer(store: Store, c: Chat, onSignIn: () => void): Composer 
   // Enter also ends a word in an input method; then it is not meant for us.
   field.addEventListener('keydown', (event) => !event.isComposing && event.keyCode !== 229 && key(event) && event.preventDefault());
   queueMicrotask(fit);
-  return { node: h('div', { class: 'composer' }, form, lock.node), draw, reply, focus: () => field.focus(), takeFilesFrom: (area) => files?.takeFrom(area) };
+  return { node: h('div', { class: 'composer' }, files?.lost.node, form, lock.node), draw, reply, focus: () => field.focus(), takeFilesFrom: (area) => files?.takeFrom(area) };
 }

@@ -11,9 +11,11 @@ import { summary } from './quote.js';
 import { searchDialog } from './search.js';
 import { site } from './site.js';
 
+const hasFailed = (store, c) => Boolean(c.failed) || store.drafts.withLost(c).length > 0;
+
 function digest(store, c) {
   const m = c.last;
-  if (c.failed) return t('someNotSent');
+  if (hasFailed(store, c)) return t('someNotSent');
   if (c.type === ROOM) return t('room');
   if (c.type === PERSON && store.directory.blocked.has(c.id)) return t('youBlocked');
   if (!m) return c.id === store.robot ? t('robotDigest') : t(c.outside ? 'notMember' : 'noMessages');
@@ -47,7 +49,7 @@ function rowOf(store, c, onOpen) {
       setText(handle, c.type === PERSON ? handleOf(store, c.id) : '');
       setText(last, typingText(store, c) || digest(store, c));
       last.classList.toggle('typing', c.typing.length > 0);
-      last.classList.toggle('failed', Boolean(c.failed));
+      last.classList.toggle('failed', hasFailed(store, c));
       mention.hidden = !c.mention;
       badge.textContent = c.unread ? cappedText(c.unread, 99) : '';
       badge.setAttribute('aria-label', c.unread ? t('unreadCount', { n: c.unread }) : '');

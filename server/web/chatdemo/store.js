@@ -41,6 +41,7 @@ export class Store extends EventTarget {
     this.ready = false;
     this.unread = 0; // in all chats that are not muted
     if (room) this.conversation(room, ROOM);
+    for (const { chat } of this.drafts.withLost()) this.conversation(chat.id, chat.type);
     this.connection = new Link({ url: api.base, fetch: api.fetch, uid, token, visitor, cache, outbox, hideBlocked: !visitor }, {
       onState: (s) => this.linkChanged(s),
       onSynced: () => this.attempt(this.greet()),

@@ -164,6 +164,18 @@ function holdPictures() {
   window.createImageBitmap = (...all) => allowed.then(() => createImageBitmap(...all));
 }
 
+// It runs in the frame. No other transaction begins for as long as the frame lives.
+async function holdDatabases() {
+  const result = (request) => new Promise((done) => { request.onsuccess = () => done(request.result); });
+  for (const { name } of await indexedDB.databases()) {
+    const database = await result(indexedDB.open(name));
+    const names = [...database.objectStoreNames];
+    const store = database.transaction(names, 'readwrite').objectStore(names[0]);
+    const spin = () => { store.get('').onsuccess = spin; };
+    await result(store.get('')).then(spin);
+  }
+}
+
 function unprepared(scene) {
   const [{ host }, { open, names }] = [scene, toolsOf(scene)];
   const photos = ['hut.png', 'lake.png'].map((name) => fileOf(name, 'image/png', png(2, 2, () => stripes(2, [255, 0, 0], [0, 255, 0]))));
@@ -204,6 +216,19 @@ function unprepared(scene) {
       page.on('dialog', (question) => question.accept());
       return reload(page);
     }),
+
+    'messages that the database has not taken yet outlast the removal of the element': () => open('ulla', async (chat, page) => {
+      await say(chat, 'First');
+      await eventually(() => states(chat), ['sent']);
+      host.cutSockets();
+      await chat.evaluate(holdDatabases);
+      await chat.setInputFiles('#file', photos[0]);
+      for (const text of ['The trip', 'Later']) await say(chat, text);
+      await eventually(() => states(chat), ['sent', 'sending', 'sending', 'sending']);
+      const again = await remount(page);
+      host.refusesSockets = false;
+      await eventually(async () => [await states(again), await names('ulla')], [['sent', 'sent', 'failed', 'failed'], ['First', 'Later']]);
+    }, host.same),
 
     'the list names a chat whose unprepared files were not sent, also a new one': () => open('ute', async (chat, page) => {
       await sendHeld(chat, photos);

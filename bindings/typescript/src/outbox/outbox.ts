@@ -414,8 +414,8 @@ export class Outbox {
     });
   }
 
-  private async changeStore(store: StoreShelf, changes: (stored: Journal) => Partial<Journal>): Promise<void> {
-    await store.update((stored) => ({ ...stored as Journal, ...changes(stored as Journal) })).catch((error) => store.failed(error));
+  private async changeStore(store: StoreShelf, changes: (stored: Journal) => Partial<Journal>, how: 'update' | 'updateAtOnce' = 'update'): Promise<void> {
+    await store[how]((stored) => ({ ...stored as Journal, ...changes(stored as Journal) })).catch((error) => store.failed(error));
   }
 
   private leaveInStore(store: StoreShelf): void {
@@ -425,7 +425,7 @@ export class Outbox {
     void this.changeStore(store, ({ rows, ended }) => ({
       rows: [...byNo([...rows, ...puts.values()]).values()].filter(({ clientMsgNo: no }) => !ends.has(no)),
       ended: [...new Map([...ended, ...[...ends].filter(([, { messageID }]) => !messageID)])],
-    }));
+    }), 'updateAtOnce');
   }
 
   private watchUnload(beside?: StoreShelf): void {

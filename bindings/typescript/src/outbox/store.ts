@@ -23,6 +23,7 @@ export interface Store {
 const NAMES = ['unsent', 'discarded', 'sending'] as const;
 
 type Name = typeof NAMES[number];
+type Text = string | null | undefined;
 /** What the item `sending` says of a message. */
 type Entry = [no: string, { outcome?: Outcome; lease?: Journal['leases'][string] }];
 
@@ -32,6 +33,7 @@ const accesses = new WeakMap<Store, Promise<unknown>>();
 /** The stores with a write that has not answered. It may still land, and must not undo a later one, so there is no later one. */
 const stuck = new WeakSet<Store>();
 
+const isText = (answer: unknown): answer is Text => !answer || typeof answer === 'string';
 const isEntry = (entry: Entry): boolean => typeof entry?.[0] === 'string' && !!entry[1];
 
 function listsOf({ rows, ended, leases }: Journal): Record<Name, unknown[]> {
@@ -41,6 +43,12 @@ function listsOf({ rows, ended, leases }: Journal): Record<Name, unknown[]> {
     discarded: ended.filter(([, { messageID }]) => !messageID).map(([no]) => no).slice(-DISCARDED_MAX),
     sending: [...stored.map(([no, outcome]) => [no, { outcome }]), ...Object.entries(leases).map(([no, lease]) => [no, { lease }])],
   };
+}
+
+/** The items to write, in that order. */
+function changesOf(stored: Journal, merge: Merge): [Name, unknown[]][] {
+  const [before, after] = [listsOf(stored), listsOf(merge(stored))];
+  return NAMES.filter((name) => JSON.stringify(before[name]) !== JSON.stringify(after[name])).reverse().map((name) => [name, after[name]]);
 }
 
 export class StoreShelf implements Shelf {
@@ -63,13 +71,20 @@ export class StoreShelf implements Shelf {
 
   update(merge: Merge): Promise<boolean> {
     return this.access(async () => {
-      const stored = await this.read();
-      const [before, after] = [listsOf(stored), listsOf(merge(stored))];
-      const changed = NAMES.filter((name) => JSON.stringify(before[name]) !== JSON.stringify(after[name])).reverse();
-      for (const name of changed) if (!this.cleared) await this.write(name, after[name]);
-      if (changed.length) this.told.clear();
-      return changed.some((name) => name !== 'sending');
+      const texts: Text[] = [];
+      for (const name of NAMES) texts.push(await answered(this.place.getItem(this.keyOf(name)), ANSWER_MS, (ms) => noAnswer("the store's `getItem`", ms)));
+      const changes = changesOf(this.parse(texts), merge);
+      for (const [name, list] of changes) if (!this.cleared) await this.write(name, list);
+      if (changes.length) this.told.clear();
+      return changes.some(([name]) => name !== 'sending');
     });
+  }
+
+  /** A frame that is being removed never continues after an `await`. So this has written when it returns, if the store answers at once. */
+  async updateAtOnce(merge: Merge): Promise<unknown> {
+    const texts = NAMES.map((name) => this.place.getItem(this.keyOf(name)));
+    if (!texts.every(isText)) return Promise.all([...texts, this.update(merge)]);
+    return this.cleared || Promise.all(changesOf(this.parse(texts), merge).map(([name, list]) => this.write(name, list)));
   }
 
   failed(error: unknown): void {
@@ -91,21 +106,20 @@ export class StoreShelf implements Shelf {
     return result;
   }
 
-  private async read(): Promise<Journal> {
-    const rows = await this.readList<Row>('unsent', isRow);
-    const discarded = await this.readList<string>('discarded', (no) => typeof no === 'string');
+  private parse(texts: Text[]): Journal {
+    const rows = this.parseList<Row>('unsent', texts, isRow);
+    const discarded = this.parseList<string>('discarded', texts, (no) => typeof no === 'string');
     const journal: Journal = { id: requestId(), rows, ended: discarded.map((no) => [no, {}]), leases: {} };
-    for (const [no, { outcome, lease }] of await this.readList<Entry>('sending', isEntry)) {
+    for (const [no, { outcome, lease }] of this.parseList<Entry>('sending', texts, isEntry)) {
       if (outcome) journal.ended.push([no, outcome]);
       if (lease) journal.leases[no] = lease;
     }
     return journal;
   }
 
-  private async readList<T>(name: Name, isValid: (item: T) => boolean): Promise<T[]> {
-    const text = await answered(this.place.getItem(this.keyOf(name)), ANSWER_MS, (ms) => noAnswer("the store's `getItem`", ms));
+  private parseList<T>(name: Name, texts: Text[], isValid: (item: T) => boolean): T[] {
     try {
-      return JSON.parse(text || '[]').filter(isValid);
+      return JSON.parse(texts[NAMES.indexOf(name)] || '[]').filter(isValid);
     } catch (error) {
       this.failed(new Error(`the store's item ${this.keyOf(name)} is damaged: ${error}`));
       return [];

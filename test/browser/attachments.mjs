@@ -5,7 +5,7 @@ import path from 'node:path';
 import { TEXTS } from '../../server/web/chatdemo/texts.js';
 import { FILM, POSITIONS, WEBP, mp4, png, tagged } from '../app/samples.mjs';
 import { eventually, say, sendFiles, states } from './chatdemo.mjs';
-import { chatIn, row, set, visit } from './visit.mjs';
+import { chatIn, occupyDisk, row, set, visit } from './visit.mjs';
 
 const fileOf = (name, mimeType, buffer) => ({ name, mimeType, buffer });
 const REPORT = fileOf('report.pdf', 'application/pdf', Buffer.from('The report'));
@@ -164,18 +164,6 @@ function holdPictures() {
   window.createImageBitmap = (...all) => allowed.then(() => createImageBitmap(...all));
 }
 
-// It runs in the frame. No other transaction begins for as long as the frame lives.
-async function holdDatabases() {
-  const result = (request) => new Promise((done) => { request.onsuccess = () => done(request.result); });
-  for (const { name } of await indexedDB.databases()) {
-    const database = await result(indexedDB.open(name));
-    const names = [...database.objectStoreNames];
-    const store = database.transaction(names, 'readwrite').objectStore(names[0]);
-    const spin = () => { store.get('').onsuccess = spin; };
-    await result(store.get('')).then(spin);
-  }
-}
-
 function unprepared(scene) {
   const [{ host }, { open, names }] = [scene, toolsOf(scene)];
   const photos = ['hut.png', 'lake.png'].map((name) => fileOf(name, 'image/png', png(2, 2, () => stripes(2, [255, 0, 0], [0, 255, 0]))));
@@ -221,7 +209,7 @@ function unprepared(scene) {
       await say(chat, 'First');
       await eventually(() => states(chat), ['sent']);
       host.cutSockets();
-      await chat.evaluate(holdDatabases);
+      await chat.evaluate(occupyDisk);
       await chat.setInputFiles('#file', photos[0]);
       for (const text of ['The trip', 'Later']) await say(chat, text);
       await eventually(() => states(chat), ['sent', 'sending', 'sending', 'sending']);

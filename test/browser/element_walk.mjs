@@ -7,7 +7,7 @@ import { summary, test } from '../sdk/suite.mjs';
 import { withChromium } from './browser.mjs';
 import { eventually, say } from './chatdemo.mjs';
 import { Host } from './host.mjs';
-import { chatIn, remaining, set } from './visit.mjs';
+import { chatIn, occupyDisk, remaining, set } from './visit.mjs';
 import { Model, ownerOf } from './walk_model.mjs';
 
 // The default seed has every kind of step, and closes a tab whose message has not reached the disk.
@@ -25,16 +25,6 @@ function watchMessages() {
     const messages = window.messagesNow();
     if (told !== (told = JSON.stringify(messages))) window.drawn({ messages, at: Date.now(), loadedAt: performance.timeOrigin });
   }).observe(document, { subtree: true, childList: true, attributeFilter: ['data-state'] });
-}
-
-// It runs in a frame, and holds up all writes to its origin's databases for as long as that frame lives.
-async function occupyDisk() {
-  for (const { name } of await indexedDB.databases()) {
-    const database = await new Promise((done) => { indexedDB.open(name).onsuccess = ({ target }) => done(target.result); });
-    const items = database.transaction(database.objectStoreNames, 'readwrite').objectStore(database.objectStoreNames[0]);
-    const read = () => { items.get('').onsuccess = read; };
-    read();
-  }
 }
 
 // Playwright keeps every tab visible and none for the Back button, so the test raises the browser's events for those itself.

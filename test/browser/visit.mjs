@@ -29,6 +29,16 @@ export async function chatIn(page, element = 'wkim-chat') {
   return chat;
 }
 
+// It runs in a frame, and holds up all writes to its origin's databases for as long as that frame lives.
+export async function occupyDisk() {
+  for (const { name } of await indexedDB.databases()) {
+    const database = await new Promise((done) => { indexedDB.open(name).onsuccess = ({ target }) => done(target.result); });
+    const items = database.transaction(database.objectStoreNames, 'readwrite').objectStore(database.objectStoreNames[0]);
+    const read = () => { items.get('').onsuccess = read; };
+    read();
+  }
+}
+
 /** Runs `use` with a new tab. It fails if the tab raises an error, breaks a policy, reaches another host or has a token in a URL. */
 export async function visit({ context, host }, url, use) {
   const page = await context.newPage();

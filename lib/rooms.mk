@@ -78,7 +78,7 @@ PART_OF_node/merge   := node/api
 # The only upward calls: these files create, stop and free these modules.
 OWNED_BY_node/plain := outbound
 OWNED_BY_node/api/import_files := outbound
-OWNED_BY_node/files/deleter := outbound
+OWNED_BY_node/files/objects := outbound
 OWNED_BY_node/node := node/conn node/api listen
 OWNED_BY_node/stop := node/conn node/api listen
 

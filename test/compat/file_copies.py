@@ -28,17 +28,8 @@ class Copies(Changes):
         self.delete_by_id(self.store(self.groups[0], READER))   # The owner reads its mark before it deletes.
         srv.wait_for(lambda: "attachments_copy" in troubles(copy), WAIT_S, "a renewal of the mark")
         self.await_erasures(copy)
-        if isinstance(self.place, Folder):
-            self.remove_strays(self.place)
+        srv.eventually(lambda: self.assertEqual(self.place.kept(), self.rules.stored()), WAIT_S)   # The owner deletes one file meanwhile.
         self.rules.seen["a plain copy"] += 1
-
-    def remove_strays(self, folder: Folder) -> None:
-        """A restore cannot know yet that it is a copy, so it has put back what was deleted since the backup."""
-        strays = {name for name in folder.kept() - self.rules.stored() if (self.backup / "files" / name).exists()}
-        self.assertEqual({name for name in strays if self.rules.files[name].erased}, set(), "erased files are back")
-        for name in strays:
-            for ending in "", ".type":
-                (folder.path / (name + ending)).unlink()
 
     def restore_beside(self, *flags: str) -> srv.Server:
         """In a folder its clock is a year ahead, so time seems to have ended files too.  A bucket would refuse such a node."""

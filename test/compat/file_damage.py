@@ -20,11 +20,12 @@ class Damage(Changes):
             self.damage_bucket(self.place)
 
     def damage_before_restore(self) -> None:
-        """The restore must keep the folder's copy of one file, and take the backup's of another."""
+        """After the restore, the folder must have kept its copy of one file, and taken the backup's of another."""
         if not isinstance(self.place, Folder):
             return
-        in_both = [name for name, file in self.saved[0].files.items() if file.stored and self.rules.files[name].stored]
-        for root, name in zip((self.place.path, self.backup / "files"), self.chance.sample(in_both, min(2, len(in_both))), strict=False):
+        saved = self.saved[0]
+        in_both = [name for name in saved.stored() & self.rules.stored() if saved.state(name) == "carried"]
+        for root, name in zip((self.place.path, self.backup / "files"), self.chance.sample(sorted(in_both), min(2, len(in_both))), strict=False):
             harm_file(root / name, self.chance.choice(list(Harm)))
             self.rules.seen["damaged before a restore"] += 1
 

@@ -115,6 +115,10 @@ class Model(Clocks, Copies, Damage):
         self.servers.wait(WAIT_S)
         srv.wait_for(lambda: len(self.verdict().get("attachments_waiting", [])) == len(self.nodes), WAIT_S, "each node's look at the mark")
         command(NEW, self.nodes[1], "proceed", "--yes")   # The former cluster is gone, so this one need not watch for an hour.
+        if isinstance(self.place, Folder):   # The restore has written nothing into the former cluster's folder.
+            command(NEW, self.nodes[1], "verify")
+            srv.wait_for(lambda: self.nodes[1].call("GET", "/cluster/verify")[1]["state"] == "done", WAIT_S, "the verification")
+            command(NEW, self.nodes[1], "restore", self.backup, "--lost-files")
         rules, self.groups = self.saved
         self.rules.restore(rules, with_bytes=isinstance(self.place, Folder))
         for uid in sorted(self.erased):

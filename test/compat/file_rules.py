@@ -117,7 +117,8 @@ class Rules:
         self.remove([name for name, message in self.messages.items() if message.sender == uid], "an erasure")
 
     def restore(self, saved: "Rules", with_bytes: bool) -> None:
-        """Newer files lose their records, and stay until they are deleted by their id.  Deleted bytes return only if the backup has them."""
+        """Newer files lose their records, and stay until they are deleted by their id.  Deleted bytes return only if the backup has them,
+        and a message carries them."""
         for name, file in self.files.items():
             if name not in saved.files:
                 self.seen["forgotten by a restore"] += file.stored
@@ -125,5 +126,6 @@ class Rules:
                 continue
             older = saved.files[name]
             self.seen["revived by a restore"] += file.ended and not older.ended
-            self.files[name] = dataclasses.replace(older, stored=older.stored and (with_bytes or file.stored))
+            returns = with_bytes and saved.state(name) == "carried"
+            self.files[name] = dataclasses.replace(older, stored=older.stored and (returns or file.stored))
         self.messages = saved.messages

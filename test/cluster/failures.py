@@ -416,10 +416,17 @@ def change_token(site):
         node.headers = {"token": "old"}
     repair, node = expiring_certificate(site), site.nodes[-1]
     certify(node.root, 86400)
+    shared = node.options
     configure(node, {"managerToken": "new", "jwt": {"secret": "another-secret-for-manager-tests"}})
     node.process.send_signal(signal.SIGHUP)
     srv.eventually(lambda: site.assertEqual(node.call("GET", "/cluster/health")[0], 401))
-    return lambda: (certify(node.root, 90 * 86400), repair())
+
+    def undo():
+        certify(node.root, 90 * 86400)
+        node.options = shared
+        node.write_config()
+        repair()
+    return undo
 
 
 def await_step(node):

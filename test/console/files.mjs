@@ -81,6 +81,12 @@ async function moderate(context, name, options, filesOrigin) {
 }
 
 // It checks no signature, and sets the Content-Disposition that a URL asks for.
+function listing(objects, prefix) {
+  const keys = [...objects.keys()].map((path) => path.slice('/chat/'.length)).filter((key) => key.startsWith(prefix)).sort();
+  const contents = keys.map((key) => `<Contents><Key>${key}</Key></Contents>`).join('');
+  return `<ListBucketResult><IsTruncated>false</IsTruncated>${contents}</ListBucketResult>`;
+}
+
 function bucket() {
   const objects = new Map();
   return createServer(async (request, response) => {
@@ -89,8 +95,9 @@ function bucket() {
     if (request.method === 'PUT') objects.set(pathname, { body, type: request.headers['content-type'] });
     if (request.method === 'DELETE') objects.delete(pathname);
     if (request.method !== 'GET') return response.writeHead(request.method === 'PUT' ? 200 : 204).end();
+    if (/^\/chat\/?$/.test(pathname)) return response.end(listing(objects, searchParams.get('prefix') ?? ''));
     const object = objects.get(pathname);
-    if (!object) return response.writeHead(404).end();
+    if (!object) return response.writeHead(404).end('<Error><Code>NoSuchKey</Code></Error>');
     const disposition = searchParams.get('response-content-disposition') ?? 'inline';
     return response.writeHead(200, { 'Content-Type': object.type, 'Content-Disposition': disposition }).end(object.body);
   });

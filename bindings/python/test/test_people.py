@@ -32,7 +32,7 @@ class Embedded(Served):
         self.assertEqual(self.refusal(people.set_profile, "ann", name="", login_uid="ann"), "name_locked")
         self.assertEqual(people.profiles(["nobody", "ann"]),
                          [wkim.Profile(), wkim.Profile(name="安", avatar=avatar, name_locked=True, known_only=True)])
-        self.assertEqual(people.profiles(["ann"], login_uid="bob"), [wkim.Profile(name="安", avatar=avatar)])
+        self.assertEqual(people.profiles(["ann"], login_uid="bob"), [wkim.Profile(name="安", avatar=avatar, name_locked=True)])
         self.assertEqual(people.profiles([]), [])
         self.assertRaises(TypeError, people.profiles, "ann")
         self.assertRaisesRegex(wkim.Error, "name", people.set_profile, "ann", name="x" * 101)

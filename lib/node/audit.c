@@ -97,8 +97,8 @@ int wk_audit_append(wkim_node *n, enum wk_audit_file file, json_t *entry_take)
     pthread_mutex_lock(&a->lock);
     a->newest_us = now_us > a->newest_us ? now_us : a->newest_us + 1;
     json_t *id = json_sprintf("%llu", (unsigned long long)(a->newest_us << NODE_BITS | node_id));
-    json_t *entry = json_pack("{s:o, s:I, s:I}", "id", id, "time_ms", time_ms, "node_id",
-                              (json_int_t)node_id);
+    json_t *entry =
+        json_pack("{s:o, s:I, s:I}", "id", id, "time_ms", time_ms, "node_id", (json_int_t)node_id);
     const bool whole = json_object_update_new(entry, entry_take) == 0;
     wk_json_dump(&line, entry, JSON_REAL_PRECISION(15));
     wk_buf_u8(&line, '\n');

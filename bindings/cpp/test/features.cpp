@@ -285,10 +285,13 @@ static void files_in_a_folder()
     CHECK(backend.list(person("ann@bob"), WKIM_FILE_IMAGE).get().size() == 1);
 
     const std::string listed = ann.store(picture, "x").value();
-    const Outgoing sealed{.from = "ann", .to = person("bob"), .payload = "?", .file_ids = Uids{listed}};
+    const Outgoing sealed{
+        .from = "ann", .to = person("bob"), .payload = "?", .file_ids = Uids{listed}};
     const int64_t sealed_id = node.send(sealed).get().id;
     CHECK(Files::get(node, listed).get().state == WKIM_FILE_CARRIED);
-    Updates(node, person("bob"), "ann").edit({.id = sealed_id, .payload = "!", .file_ids = Uids(std::vector<std::string>())}).get();
+    Updates(node, person("bob"), "ann")
+        .edit({.id = sealed_id, .payload = "!", .file_ids = Uids(std::vector<std::string>())})
+        .get();
     CHECK(Files::get(node, listed).get().state == WKIM_FILE_ENDED);
 
     CHECK(Files::get(node, id).get().url.find(id) != std::string::npos);

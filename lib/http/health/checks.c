@@ -523,7 +523,8 @@ static void checks_backup(const wkim_node *n, long long id, json_t *list)
     if (wk_node_backup_has_predecessor(n, name, sizeof(name)))
         wk_problem_add(list, WK_PROBLEM_BACKUP_PREDECESSOR, id, 0,
                        "this cluster began empty, and the backup job of node %lld keeps the last "
-                       "backup of its predecessor: %s", id, name);
+                       "backup of its predecessor: %s",
+                       id, name);
 }
 
 void wk_check_node(struct wk_monitor *m, const struct wk_status *s, const json_t *report,

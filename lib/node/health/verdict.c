@@ -283,15 +283,14 @@ static void verdict_level(const wkim_node *n, json_t *list)
     const uint32_t level = wkim_node_level(n);
 
     if (level >= WK_LEVEL_FLOOR && level < WK_LEVEL_NEWEST)
-        wk_problem_add(
-            list, WK_PROBLEM_UPGRADE_AVAILABLE, 0, level,
-            "the feature level is %u, and these fixes wait for level %u: "
-            "webhook.unreadAfter sends reminders, "
-            "attachments get digests, "
+        wk_problem_add(list, WK_PROBLEM_UPGRADE_AVAILABLE, 0, level,
+                       "the feature level is %u, and these fixes wait for level %u: "
+                       "webhook.unreadAfter sends reminders, "
+                       "attachments get digests, "
                        "a restored cluster takes over their folder by itself, "
-            "a channel's limits apply without retention.on, and a user who is bound "
-            "to a channel gets its commands",
-            level, WK_LEVEL_NEWEST);
+                       "a channel's limits apply without retention.on, and a user who is bound "
+                       "to a channel gets its commands",
+                       level, WK_LEVEL_NEWEST);
 }
 
 /* The node reports these entries of `waits` among its own problems. */

@@ -127,7 +127,12 @@ class Recording(Case):
             self.assertEqual(node.stop(), 0)
             if "under way" not in said(NEW, node, "export", "--dry-run"):
                 return True
+            log = node.root / "out.log"
+            healed = log.read_text().count("lists_healed") if log.exists() else 0
             await_webhooks(node.start(60))
+            # A pass that heals the lists of conversations begins anew at each start.  Nothing shows whether one is due.
+            with contextlib.suppress(AssertionError):
+                srv.wait_for(lambda: log.read_text().count("lists_healed") > healed, 5)
             return False
         srv.wait_for(is_idle, 60, "the work that is under way")
         command(NEW, node, "export", "--out", node.root / "export")

@@ -100,7 +100,7 @@ class Reminders(Case):
         self.assertEqual(self.reminders(), [*first, ("bob", "ann", 1, ["three"])])
         ann.ok("/message/revoke", message_id=three)     # Nothing is left that Bob could read.
         ann.send("four")
-        self.assertEqual([names for *_, names in self.reminders()], [["one"], ["three"], ["four"]])
+        self.assertCountEqual(self.reminders(), [("bob", "ann", 1, [text]) for text in ("one", "three", "four")])
 
     def test_a_message_after_a_mute_brings_a_reminder(self):
         self.start("1s")

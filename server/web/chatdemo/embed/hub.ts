@@ -74,7 +74,7 @@ export class Hub {
     if (!hasGuests && this.#isAway) this.#drop();
     else if (!hasGuests && !wish.expectsChat && !this.socket && !this.#isKicked) this.#connectAlone();
     if (!this.#isStale || !this.#counts) return;
-    this.#counting ??= setTimeout(() => this.#count(), Date.now() - this.#countedAt < COUNT_GAP_MS ? COUNT_GAP_MS : 0);
+    if (this.#counting === undefined) this.#counting = setTimeout(() => this.#count(), Date.now() - this.#countedAt < COUNT_GAP_MS ? COUNT_GAP_MS : 0);
   }
 
   connect(address: string, publicKey: string, secret?: Uint8Array): void {

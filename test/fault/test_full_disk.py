@@ -95,6 +95,12 @@ class SmallDisks(srv.Running, unittest.TestCase):
             self.accepted("/messages/retention", channel(room, through_seq=through))
             self.acked[room] = {number for number, seq in numbers.items() if seq > through}
 
+    def erased(self, nodes: list[srv.Server]) -> None:
+        """Waits until the rows of the deleted messages are gone, which takes a majority."""
+        for node in nodes:
+            srv.eventually(lambda node=node: self.assertRegex(
+                node.call("GET", "/metrics", port="manager")[1], r"\nwkim_retention_erasing_slots\S* 0\n"), 60)
+
     def recovers(self, nodes: list[srv.Server]) -> None:
         srv.eventually(lambda: self.assertLess(self.fullest(nodes), 0.92), 120)
         srv.eventually(lambda: self.assertEqual([load.readyz(n) for n in nodes], [(200, [])] * len(nodes)), 60)
@@ -184,6 +190,7 @@ class WayOut(SmallDisks):
         self.site.lose(nodes[2])
         self.send_until(17 * MIB)
         self.delete(85)
+        self.erased(nodes[:2])  # until then, the snapshots are larger than the small disk
         srv.eventually(lambda: self.assertEqual(self.send(10), 2 * load.SLOTS))
         self.site.lost.clear()
         self.site.lose(nodes[0])

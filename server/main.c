@@ -153,6 +153,19 @@ static int main_hash_password(void)
     return rc == 0 ? 0 : 1;
 }
 
+static int main_describe(const char *path)
+{
+    char *text;
+
+    if (wkim_config_describe(path, &text) != WKIM_OK) {
+        fprintf(stderr, "%s\n", wkim_last_error()->text);
+        return EXIT_CONFIG_BAD;
+    }
+    printf("%s\n", text);
+    wkim_text_free(text);
+    return 0;
+}
+
 int main(int argc, char **argv)
 {
     struct wk_options options;
@@ -175,6 +188,8 @@ int main(int argc, char **argv)
         return wk_init_command(&options);
     if (options.command == WK_COMMAND_HASH)
         return main_hash_password();
+    if (options.command == WK_COMMAND_DESCRIBE)
+        return main_describe(options.config);
     if (options.newest && options.command == WK_COMMAND_AUTO_BACKUP)
         return wk_newest_backup_command(&options);
     if (options.command == WK_COMMAND_CHECK_BACKUP)

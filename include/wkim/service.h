@@ -82,6 +82,16 @@ WKIM_API const char *wkim_service_address(const wkim_service *s, size_t i, const
  * remove managerToken.  If a certificate cannot be read, the old one stays in use and the log says
  * certificate_not_reloaded; with cfg NULL that error is also returned. */
 WKIM_API int wkim_service_reload(wkim_service *s, const wkim_config *cfg);
+/* For tools that edit a service's wk.yaml: the keys that this file names, as a JSON object.
+ *   value  a text, or an array of texts for a list; null if the file leaves the default.  Secrets
+ *          are not masked
+ *   type   as from wkim_config_key
+ *   equal  true if the nodes of a cluster need the same value
+ *   place  where its name begins, where that ends, and where its value ends.  Each is a line and a
+ *          column, counted from 0 in characters
+ * Neither the environment nor the rules across keys count.  Owned: wkim_text_free.  WKIM_ECONFIG:
+ * the file or one of its values cannot be read. */
+WKIM_API int wkim_config_describe(const char *path, char **out);
 
 enum wkim_scope {
     WKIM_SCOPE_USER = 0,    /* what the request's `uid` may read */

@@ -128,6 +128,24 @@ static void document_note_repeat(struct walk *w, const yaml_node_t *name)
     w->lines[key] = line;
 }
 
+/* A list without brackets reaches to the next key, over any comments, so its last item ends it. */
+static void document_note_place(struct walk *w, const yaml_node_t *name, const yaml_node_t *value)
+{
+    const int key = w->problems->places ? wk_config_find(w->path, NULL) : -1;
+
+    if (key < 0)
+        return;
+    if (value->type == YAML_SEQUENCE_NODE &&
+        value->data.sequence.style == YAML_BLOCK_SEQUENCE_STYLE)
+        value = yaml_document_get_node(w->document, value->data.sequence.items.top[-1]);
+    w->problems->places[key] = (struct wk_config_place){
+        .name = { name->start_mark.line, name->start_mark.column },
+        .name_end = { name->end_mark.line, name->end_mark.column },
+        .value_end = { value->end_mark.line, value->end_mark.column },
+        .found = true,
+    };
+}
+
 static void document_merge(struct walk *w, struct merged *m, const yaml_node_t *map)
 {
     if (map->type != YAML_MAPPING_NODE || m->n == MERGED_MAX) {
@@ -202,6 +220,7 @@ static void document_read_pair(struct walk *w, const yaml_node_t *name, const ya
         document_read_map(w, value, depth + 1);
     } else if (!document_is_null(value)) {
         document_note_repeat(w, name);
+        document_note_place(w, name, value);
         if (value->type == YAML_SEQUENCE_NODE)
             document_read_list(w, value);
         else

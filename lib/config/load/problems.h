@@ -2,9 +2,19 @@
 #ifndef WK_SERVER_CONFIG_PROBLEMS_H
 #define WK_SERVER_CONFIG_PROBLEMS_H
 
+#include <stdbool.h>
 #include <wkim/config.h>
 
+/* Where a key stands in its file. */
+struct wk_config_place {
+    struct {
+        size_t line, column;
+    } name, name_end, value_end;
+    bool found;
+};
+
 struct wk_problems {
+    struct wk_config_place *places; /* NULL, or one for each key, which reading the file fills */
     wkim_config_report_fn report; /* may be NULL */
     void *user;
     struct wk_refused *refused; /* bad values that wait for wk_config_settle */

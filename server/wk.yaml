@@ -51,6 +51,8 @@ external:
   #wssAddr: wss://im.example.com:443
   #apiUrl: http://im.example.com:5001
   #managerAddr: im.example.com:5300   # shown by /varz
+  #watchUrl: https://im.example.com/im   # the client API's public address, which the verdict watches
+  #proxyAddr: 127.0.0.1:443       # this machine's proxy for that address
 #intranet:
 #  tcpAddr: 10.0.0.1:5100          # answered by /route?intranet=1
 

@@ -267,6 +267,17 @@ bool wk_curl_set_url(struct wk_curl *c, const char *url)
     return curl_easy_setopt(c->easy, CURLOPT_URL, url) == CURLE_OK;
 }
 
+bool wk_curl_connect_to(struct wk_curl *c, const char *address)
+{
+    char line[WK_NAME_BYTES + sizeof("::")];
+
+    (void)snprintf(line, sizeof(line), "::%s", address);
+    curl_loop_name_of(address, c->name);
+    curl_slist_free_all(c->route);
+    c->route = curl_slist_append(NULL, line);
+    return curl_easy_setopt(c->easy, CURLOPT_CONNECT_TO, c->route) == CURLE_OK && c->route;
+}
+
 bool wk_curl_header(struct wk_curl *c, const char *line)
 {
     struct curl_slist *longer = curl_slist_append(c->headers, line);
@@ -339,5 +350,6 @@ void wk_curl_fini(struct wk_curl *c)
     wk_curl_reset(c);
     curl_easy_cleanup(c->easy);
     curl_slist_free_all(c->addresses);
+    curl_slist_free_all(c->route);
     *c = (struct wk_curl){ 0 };
 }

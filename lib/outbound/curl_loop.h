@@ -31,7 +31,7 @@ struct wk_curl {
     struct wk_list link; /* in loop->active while under way */
     struct wk_curl_loop *loop;
     CURL *easy;
-    struct curl_slist *headers, *addresses;
+    struct curl_slist *headers, *addresses, *route;
     char name[WK_NAME_BYTES]; /* "host:port" to resolve; empty: that is left to libcurl */
     long timeout_ms;          /* 0: none */
     long resolve_ms;          /* a shorter limit for finding the address; 0: none */
@@ -61,9 +61,11 @@ void wk_curl_loop_step(struct wk_curl_loop *l, wk_curl_done *done);
 void wk_curl_loop_wait(struct wk_curl_loop *l, int fd, int timeout_ms);
 void wk_curl_loop_abort(struct wk_curl_loop *l, wk_curl_done *done); /* all requests fail */
 
-/* HTTP/1.1 without proxy or redirects; timeout 0: none.  These five return false without memory. */
+/* HTTP/1.1 without proxy or redirects; timeout 0: none.  These six return false without memory. */
 bool wk_curl_init(struct wk_curl *c, struct wk_curl_loop *l, const char *url, long timeout_ms);
 bool wk_curl_set_url(struct wk_curl *c, const char *url);
+/* Connects to this "host:port" instead.  The URL still gives the name for TLS and for Host. */
+bool wk_curl_connect_to(struct wk_curl *c, const char *address);
 bool wk_curl_header(struct wk_curl *c, const char *line);
 bool wk_curl_start(struct wk_curl *c);
 /* Starts a POST; signatures may be NULL.  json is borrowed until it is done. */

@@ -109,6 +109,17 @@ static void check_join_token(const wkim_config *cfg, struct wk_problems *p)
                         "with cluster.joinTokenOptional: true");
 }
 
+static void check_public_address(const wkim_config *cfg, struct wk_problems *p)
+{
+    const char *url = wkim_config_get(cfg, "external.watchUrl");
+
+    if (strpbrk(url, "?#@"))
+        wk_problems_add(p, 1, "config: external.watchUrl: must be scheme://host[:port][/path]");
+    if (!*url && *wkim_config_get(cfg, "external.proxyAddr"))
+        wk_problems_add(p, 0,
+                        "config: external.proxyAddr: has no effect without external.watchUrl");
+}
+
 static void check_note(void *problems, int level, const char *text)
 {
     wk_problems_add(problems, level, "%s", text);
@@ -156,6 +167,7 @@ int wkim_config_load(wkim_config *cfg, const char *path, uint32_t flags,
         check_sign_in(cfg, &problems);
         check_minutes(cfg, &problems);
         check_join_token(cfg, &problems);
+        check_public_address(cfg, &problems);
         check_upgrade(cfg, path, &problems);
     }
     return problems.errors ? wk_refuse(WKIM_ECONFIG, "%s", problems.first.text) : WKIM_OK;

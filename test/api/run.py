@@ -56,6 +56,7 @@ SUITES = [
     ("test_defaults", None, [], 300),       # these two need a network namespace throughout
     ("test_webhook_dns", None, [], 300),
     ("test_webhook_outage", None, ["--seconds", "60"], 600),
+    ("test_public_address", None, [], 300),
     ("test_webhook_visitors", None, [], 300),
     ("test_client_rules", None, [], 300),
     ("test_attachments", None, [], 300),

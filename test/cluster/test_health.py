@@ -177,6 +177,7 @@ class Failures(Site):
                       "the-nodes-have-different-tokens", "a-node-runs-twice", "a-node-is-empty",
                       "a-replica-is-behind", "replicas-differ"}  # test_standing.py and test_repair.py cause these
         procedures |= {"nodes-refuse-each-other", "recover-without-the-lost-nodes", "a-lost-node-returns"}  # test_refusals.py
+        procedures |= {"the-public-address-does-not-answer"}  # test/api/test_public_address.py
         procedures |= {"nodes-do-not-find-each-other", "clients-get-the-wrong-address", "websocket-fails-behind-a-proxy",
                        "without-a-managertoken", "dialects", "logins-are-refused", "acknowledgements-are-slow", "limit-disk-usage",
                        "an-upgrade-is-stuck", "rollback", "retention-in-a-cluster", "all-nodes-were-restored-from-snapshots",

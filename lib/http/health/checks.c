@@ -550,6 +550,7 @@ void wk_check_node(struct wk_monitor *m, const struct wk_status *s, const json_t
     checks_disk_growth(m->http->node, s->node, list);
     wk_check_clock(m->http->node, s, list);
     checks_certificates(&m->certificates, s->node, list);
+    wk_check_public_address(m->public_address, s, list);
     checks_settings(m->http->node, s, list);
     checks_secrets(m->http->node, s->node, list);
     checks_file_deletion(m->http->node, s->node, list);

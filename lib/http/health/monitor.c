@@ -90,7 +90,8 @@ struct wk_monitor *wk_monitor_new(struct wk_http *h, const wkim_config *cfg,
     pthread_mutex_init(&m->lock, NULL);
     m->timer = event_new(h->threads[0].base, -1, EV_PERSIST, monitor_tick, m);
     if (m->timer && event_add(m->timer, &every) == 0 &&
-        wk_certificates_init(&m->certificates, cfg, h->node->links))
+        wk_certificates_init(&m->certificates, cfg, h->node->links) &&
+        wk_public_address_start(&m->public_address, cfg, h->host.tls))
         return m;
     wk_monitor_free(m);
     return NULL;
@@ -102,6 +103,7 @@ void wk_monitor_free(struct wk_monitor *m)
         return;
     if (m->timer)
         event_free(m->timer);
+    wk_public_address_stop(m->public_address);
     json_decref(m->own);
     json_decref(m->shared);
     json_decref(m->collected);

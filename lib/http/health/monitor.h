@@ -4,6 +4,7 @@
 
 #include "http/health/certificates.h"
 #include "http/health/progress.h"
+#include "http/health/public_address.h"
 #include "http/request.h"
 #include "node/cluster.h"
 #include "node/health/health.h"
@@ -17,6 +18,7 @@ typedef void wk_monitor_task(struct wk_monitor *m, const struct wk_status *s);
 struct wk_monitor {
     struct wk_http *http;
     struct event *timer;
+    struct wk_public_address *public_address;
     wk_monitor_task *gather; /* the timer runs it */
     pthread_mutex_t lock;    /* of what follows */
     /* The latest problems: of this node, in its view of the cluster, and in collected reports. */

@@ -8,6 +8,7 @@
 #include "im/message/check.h"
 
 #define QUICK_PAIRS_MAX 1024 /* of a chat and a user; more are a slow read */
+#define GROUPS_BYTES_MAX 8192 /* of one user's keys in the answer of IM_GROUPS_OF: about 200 */
 
 /* What the access rule has said about a chat. */
 enum access {
@@ -162,4 +163,43 @@ enum wk_call_result im_company_handle(struct im_slot *is, struct wk_call *c)
     if (!check.n_keys)
         c->code = WKIM_EPROTO;
     return c->code == WKIM_OK ? im_check_start(is, c, &check) : WK_CALL_DONE;
+}
+
+/* ---- IM_GROUPS_OF ---------------------------------------------------------------------------- */
+
+static int company_take_group(void *keys, const struct wk_channel_key *key,
+                              const struct wk_row_conversation *row)
+{
+    struct wk_buf *out = keys;
+
+    if (row->kind == 0)
+        im_channel_key_encode(out, key->type, key->id);
+    return out->oom ? WKIM_ENOMEM : out->n >= GROUPS_BYTES_MAX;
+}
+
+/* Reader thread */
+static void company_read_groups(struct im_slot *is, struct wk_call *c)
+{
+    const struct wk_channel_key after_persons = { .type = WKIM_CHANNEL_PERSON + 1 };
+    struct wk_buf keys = WK_BUF_INIT;
+    int rc = WKIM_OK;
+
+    for (struct wk_cursor in = wk_cursor(wk_blob_slice(c->in)); rc >= 0 && wk_cursor_left(&in);) {
+        const wkim_slice uid = wk_cursor_str(&in);
+
+        wk_buf_clear(&keys);
+        rc = in.bad ? WKIM_EPROTO
+                    : wk_conversation_scan_after(wk_slot_store(is->slot), wk_slot_id(is->slot), uid,
+                                                 &after_persons, company_take_group, &keys);
+        wk_buf_str(&c->out, wk_buf_slice(&keys));
+    }
+    wk_buf_fini(&keys);
+    if (c->out.oom)
+        rc = WKIM_ENOMEM;
+    c->code = rc < 0 ? rc : WKIM_OK;
+}
+
+enum wk_call_result im_groups_of_handle(struct im_slot *is, struct wk_call *c)
+{
+    return im_read(is, c, company_read_groups);
 }

@@ -5,6 +5,7 @@
 
 /* company.c */
 enum wk_call_result im_company_handle(struct im_slot *is, struct wk_call *c);
+enum wk_call_result im_groups_of_handle(struct im_slot *is, struct wk_call *c);
 /* profiles.c */
 enum wk_call_result im_profile_set_handle(struct im_slot *is, struct wk_call *c);
 int im_profile_set_apply(struct im_slot *is, struct wk_txn *txn, const struct im_command *cmd);

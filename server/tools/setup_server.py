@@ -31,10 +31,13 @@ def carry_out(args: argparse.Namespace) -> None:
         # It takes no lock, because a set-up waits for its first backup.
         backups.begin_nightly_backup(layout, State.load())
         return
+    if args.command == "nightly":
+        backups.take_turn(layout)
+        return
     system.lock(layout.share)
     plan = Plan(layout, State.load())
     node.refuse_foreign_config(plan)
-    if not plan.state.is_first and not plan.owns(layout.config):
+    if plan.state.nodes and not plan.state.restore and not plan.owns(layout.config):
         plan.state = State(written=plan.state.written)  # A join that was refused does not bind the machine.
     if plan.state.rehearsal and not getattr(args, "rehearsal", False):
         raise system.Failure("this machine has a rehearsal, which never serves users. Use a new machine for that")

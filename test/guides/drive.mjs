@@ -4,7 +4,7 @@ import assert from 'node:assert/strict';
 import { execFileSync } from 'node:child_process';
 import { createHmac } from 'node:crypto';
 import { once } from 'node:events';
-import { readFileSync, readdirSync } from 'node:fs';
+import { existsSync, readFileSync, readdirSync, writeFileSync } from 'node:fs';
 import { createServer } from 'node:https';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { fileURLToPath } from 'node:url';
@@ -507,7 +507,29 @@ async function goLive(open) {
   await ben.sees('.picture[data-state="shown"]');
 }
 
-const steps = { 'first-page': firstPage, element, tutorial, 'go-live': goLive, marketplace, community, 'live-stream': liveStream, assistant, 'support-desk': supportDesk }[process.argv[2]];
+// The same two pages chat, without a reload, until the file `enough` appears. `rounds` says how far they are.
+async function keepChatting(open) {
+  await once(serveApp(), 'listening');
+  const [anna, ben] = [new ElementTab((await open('anna')).page), new ElementTab((await open('ben')).page)];
+  await Promise.all([anna.sees('#me', 'anna'), ben.sees('#me', 'ben')]);
+  await anna.startChat('ben');
+  for (let round = 1; !existsSync('enough'); round++) {
+    const began = Date.now();
+    await anna.send(`Question ${round}.`);
+    if (round === 1) await ben.choose('anna');
+    await ben.sees('.message', `Question ${round}.`);
+    await ben.send(`Answer ${round}.`);
+    await anna.sees('.message', `Answer ${round}.`);
+    if (Date.now() - began > 5000) console.log(`Round ${round} took ${Date.now() - began} ms.`);
+    writeFileSync('rounds', '.', { flag: 'a' });
+    await sleep(2000);
+  }
+  await anna.attach(PICTURE);
+  await ben.find('.picture').scrollIntoViewIfNeeded();
+  await ben.sees('.picture[data-state="shown"]');
+}
+
+const steps = { 'keep-chatting': keepChatting, 'first-page': firstPage, element, tutorial, 'go-live': goLive, marketplace, community, 'live-stream': liveStream, assistant, 'support-desk': supportDesk }[process.argv[2]];
 
 await withBrowser(async (context) => {
   const errors = [];

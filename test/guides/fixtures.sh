@@ -35,7 +35,7 @@ await_applied() {
 
 # Calls the HTTP API of the node that has this configuration.
 api() { # FILE PATH [CURL_OPTION...]
-    curl -fsS "127.0.0.1:$(sed -n 's/^httpAddr: .*:\([0-9]*\).*/\1/p' "$1")$2" \
+    curl -fsS "$(sed -n 's/^httpAddr: "\?\([0-9.:]*\).*/\1/p' "$1")$2" \
         -H "token: $(sed -n 's/^managerToken: //p' "$1")" "${@:3}"
 }
 
@@ -258,14 +258,14 @@ unit_keeps_trying() {
 }
 
 # drive.mjs serves the app. It keeps the key of its first visit, as a real back-end would.
-drive_public() { # VISIT
+drive_public() { # VISIT [STEPS]
     cp -n {/usr/local,}/etc/wkim/app.key /mnt/page/ 2>/dev/null || [ -e /mnt/page/app.key ]
     sign_certificate app.example.com ~/app.pem ~/app.crt
     mkdir -p ~/.pki/nssdb
-    certutil -d sql:"$HOME/.pki/nssdb" -A -t C -n test -i $AUTHORITY.pem
+    for root in "$AUTHORITY"*.pem; do certutil -d sql:"$HOME/.pki/nssdb" -A -t C -n "$root" -i "$root"; done
     printf '#!/bin/sh\nexec %s --host-resolver-rules="MAP app.example.com 127.0.0.1:3443" "$@"\n' "${CHROMIUM:-/usr/bin/chromium}" >~/chromium
     chmod +x ~/chromium
-    SITE=https://app.example.com VISIT=$1 CHROMIUM=~/chromium drive go-live
+    SITE=https://app.example.com VISIT=$1 CHROMIUM=~/chromium drive "${2:-go-live}"
 }
 
 only_caddy_is_public() {
@@ -339,3 +339,6 @@ next_seq() {
     api "$(config_file)" /message/send -d '{"from_uid": "anna", "channel_id": "team", "channel_type": 2, "payload": "aGk="}' >&2
     api "$(config_file)" '/channel/max_message_seq?channel_id=team&channel_type=2' | jq .message_seq
 }
+
+# shellcheck source=test/guides/cluster.sh
+. "${BASH_SOURCE[0]%/*}/cluster.sh"

@@ -96,10 +96,12 @@ def machine(number: int, home: Path) -> Iterator[list[str]]:
             try:
                 enter = ["nsenter", "-t", init, "-a", "env", "-C", str(HOME), f"HOME={HOME}",
                          f"PATH={PATH}:{os.environ['PATH']}"]
-                subprocess.run([*enter, "sh", "-ec", f"ip address add 10.0.0.{number}/24 dev host0; ip link set host0 up"],
-                               check=True)
+                subprocess.run([*enter, "sh", "-ec", f"ip link set host0 address 02:00:00:00:00:{number:02x} up; "
+                                f"ip address add 10.0.0.{number}/24 dev host0"], check=True)
                 yield enter
             finally:
+                # As after a power cut, nobody is told that the machine's connections have ended.
+                subprocess.run(["nsenter", "-t", init, "-n", "ip", "link", "set", "host0", "down"], check=False)
                 os.kill(int(init), signal.SIGKILL)  # This ends every process of the machine.
                 nspawn.wait(60)
         finally:
@@ -124,11 +126,15 @@ class Operator(guides.Reader):
                 self.machines[number] = self.stacks[number].enter_context(machine(number, Path.cwd()))
         self.current = numbers
 
-    def lose(self, numbers: list[int]) -> None:
-        """Cuts the machines' power, and goes to a new one that has the address of the first."""
+    def power_off(self, numbers: list[int]) -> None:
         for number in numbers:
             del self.machines[number]
             self.stacks.pop(number).close()
+        self.current = [number for number in self.current if number not in numbers]
+
+    def lose(self, numbers: list[int]) -> None:
+        """Cuts the machines' power, and goes to a new one that has the address of the first."""
+        self.power_off(numbers)
         self.go_to(numbers[:1])
 
     def count(self, block: str) -> None:

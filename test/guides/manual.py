@@ -46,7 +46,7 @@ PAGES = [
     "features/people",
     "features/rooms",
 ]
-STEP = re.compile(r"^<!-- (test|save|serve|instead|setup|interrupt|on|lose|commands): (.*?) -->$|^```(\w*)\n(.*?)^```$", re.M | re.S)
+STEP = re.compile(r"^<!-- (test|save|serve|instead|setup|interrupt|on|off|lose|commands): (.*?) -->$|^```(\w*)\n(.*?)^```$", re.M | re.S)
 guides.SECONDS = 240
 
 
@@ -77,6 +77,8 @@ def follow_steps(reader, page, text):
                 reader.leave()
             elif directive == "on":
                 reader.go_to([int(number) for number in argument.split()])
+            elif directive == "off":
+                reader.power_off([int(number) for number in argument.split()])
             elif directive == "lose":
                 reader.lose([int(number) for number in argument.split()])
             elif directive == "commands":

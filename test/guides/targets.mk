@@ -43,6 +43,12 @@ guides: lib server load web app-packages ## check the manual's links and run its
 
 .PHONY: setup-test
 setup-test: server load web ## wkim-setup refuses, resumes, restores and grows, on machines with systemd (root)
-	$(call install_deps,python3 curl openssl jq nginx caddy prometheus prometheus-alertmanager $(DEPS_GUIDES))
+	$(call install_deps,python3 curl openssl jq nginx caddy prometheus prometheus-alertmanager pebble $(DEPS_GUIDES))
 	@sh test/suites.sh "python3 test/guides/test_setup_config.py" \
 	  "sh test/network.sh python3 test/guides/manual.py $(B) test/guides/setup-cluster.md test/guides/setup.md"
+
+.PHONY: setup-loss
+setup-loss: server load web ## each machine of a cluster from wkim-setup is lost and replaced, while a browser chats (root)
+	$(call install_deps,python3 curl openssl jq caddy prometheus prometheus-alertmanager pebble $(DEPS_GUIDES) $(DEPS_BROWSER))
+	@sh test/browser/run.sh --version >/dev/null
+	@sh test/suites.sh "sh test/network.sh python3 test/guides/manual.py $(B) test/guides/setup-loss.md"

@@ -1,4 +1,8 @@
-"""Prometheus with our rules, and Alertmanager with the operator's receivers. Both listen on loopback only."""
+"""Prometheus with our rules, and Alertmanager with the operator's receivers.
+
+Every machine has both, and watches all nodes. Their pages and APIs listen on loopback only. In a cluster, the
+Alertmanagers tell each other over the private network what they have sent, so that an alert is sent once.
+"""
 
 from __future__ import annotations
 
@@ -10,10 +14,11 @@ from . import checks, probe, system
 from .bundle import File
 from .config import MANAGER_PORT
 from .plan import Phase, Plan
+from .state import State
 
 PACKAGES = ["prometheus", "prometheus-alertmanager"]
 PROMETHEUS, ALERTMANAGER = "prometheus.service", "prometheus-alertmanager.service"
-PROMETHEUS_PORT, ALERTMANAGER_PORT = 9090, 9093
+PROMETHEUS_PORT, ALERTMANAGER_PORT, GOSSIP_PORT = 9090, 9093, 9094
 FOLDER = Path("/etc/prometheus")
 RECEIVERS = FOLDER / "alertmanager.yml"
 ADVICE = "If you run Prometheus yourself, add the node to it as docs/operations/monitoring.md says"
@@ -55,12 +60,19 @@ def rehearse() -> None:
     system.run("amtool", "alert", "add", "Rehearsal", f"--alertmanager.url=http://127.0.0.1:{ALERTMANAGER_PORT}")
 
 
+def gossip_options(state: State) -> str:
+    if not state.nodes:
+        return "--cluster.listen-address="
+    peers = "".join(f" --cluster.peer={peer}:{GOSSIP_PORT}" for peer in state.peers)
+    return f"--cluster.listen-address={state.address}:{GOSSIP_PORT}{peers}"
+
+
 def plan_alerts(plan: Plan, receivers: Path | None) -> None:
     checks.ports_are_free([PROMETHEUS_PORT], PROMETHEUS)
-    checks.ports_are_free([ALERTMANAGER_PORT], ALERTMANAGER)
+    checks.ports_are_free([ALERTMANAGER_PORT, *([GOSSIP_PORT] if plan.state.nodes else [])], ALERTMANAGER)
     for service, options in (
         (PROMETHEUS, f"--web.listen-address=127.0.0.1:{PROMETHEUS_PORT}"),
-        (ALERTMANAGER, f"--web.listen-address=127.0.0.1:{ALERTMANAGER_PORT} --cluster.listen-address="),
+        (ALERTMANAGER, f"--web.listen-address=127.0.0.1:{ALERTMANAGER_PORT} {gossip_options(plan.state)}"),
     ):
         path = Path("/etc/default", service.removesuffix(".service"))
         plan.file(path, File(f'ARGS="{options}"\n'.encode(), 0o644), service, ADVICE, Phase.CONFINE)
@@ -83,9 +95,9 @@ def plan_alerts(plan: Plan, receivers: Path | None) -> None:
         plan.add(Phase.FINISH, "wait until Prometheus reads the node, and raise the alert Rehearsal", rehearse)
         plan.closing.append("The alert Rehearsal should reach you within a minute. If it does not, "
                             "`journalctl -u prometheus-alertmanager` says why.")
-    elif not plan.owns(RECEIVERS):
-        if RECEIVERS not in plan.brought.files:
-            raise system.Failure("the alerts have no receiver yet. Repeat the command with --alerts FILE")
+    elif RECEIVERS in plan.brought.files:
         plan.file(RECEIVERS, plan.brought.files[RECEIVERS], ALERTMANAGER, ADVICE)
+    elif not plan.owns(RECEIVERS):
+        raise system.Failure("the alerts have no receiver yet. Repeat the command with --alerts FILE")
     plan.service(PROMETHEUS)
     plan.service(ALERTMANAGER)

@@ -9,7 +9,7 @@ import re
 from pathlib import Path
 from urllib.parse import urlsplit
 
-USAGE = """%(prog)s NAME --origin URL --backups DIR [--alerts FILE] [--no-proxy]
+USAGE = """%(prog)s NAME --origin URL --backups DIR [--alerts FILE] [--backend ADDRESS] [--no-proxy]
        %(prog)s restore DIR [--alone] [--rehearsal]
        %(prog)s grow ADDRESS... [--files DIR]
        %(prog)s join FILE
@@ -49,9 +49,16 @@ def private_address(text: str) -> str:
     return text
 
 
+def network(text: str) -> str:
+    try:
+        return str(ipaddress.ip_network(text if "%" not in text else ""))
+    except ValueError:
+        raise argparse.ArgumentTypeError(f"{text!r} is neither an IP address nor a network such as 203.0.113.0/24") from None
+
+
 def parse(words: list[str], description: str) -> argparse.Namespace:
     first = next((word for word in words if word != "--dry-run"), "")
-    command = first if first in ("restore", "grow", "join", "save-settings") else ""
+    command = first if first in ("restore", "grow", "join", "save-settings", "nightly") else ""
     if command:
         words.remove(command)
         parser = argparse.ArgumentParser(prog=f"wkim-setup {command}")
@@ -63,6 +70,9 @@ def parse(words: list[str], description: str) -> argparse.Namespace:
     add = parser.add_argument
     if command == "save-settings":
         parser.description = "Saves the settings and secrets on the backup volume, as each nightly backup does."
+        return parser.parse_args(words)
+    if command == "nightly":
+        parser.description = "Makes the night's backup, unless another machine of the cluster has. The timer runs this."
         return parser.parse_args(words)
     if command == "restore":
         add("source", type=folder, metavar="DIR", help="the backup volume, or one backup on it in place of the newest")
@@ -79,6 +89,9 @@ def parse(words: list[str], description: str) -> argparse.Namespace:
         add("--origin", type=origin, action="append", metavar="URL", help="the origin of your app; may be repeated")
         add("--backups", type=folder, metavar="DIR", help="a volume that outlasts this machine")
         add("--alerts", type=Path, metavar="FILE", help="add Prometheus, and Alertmanager with this configuration")
+        add("--backend", type=network, action="append", default=[], metavar="ADDRESS",
+            help="let this address or network call the HTTP API at https://NAME/api; may be repeated")
+        add("--remove-backend", type=network, action="append", default=[], metavar="ADDRESS", help="take that permission back")
         add("--no-proxy", action="store_true", help="leave TLS and the proxy to you")
     add("--dry-run", action="store_true", help="check, print the plan, and change nothing")
     return parser.parse_args(words)

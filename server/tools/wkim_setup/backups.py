@@ -3,18 +3,29 @@
   wkim/auto-TIME          the backups of wkim-backup, which belong to the node's user
   wkim-settings.tar.gz    the settings and secrets, which only root reads. Each backup saves them first
   wkim-restores.json      how far restores have moved the sequence numbers; see restore.py
+
+In a cluster, every machine that has the volume has the timer. They take turns under a lock, and the first makes the backup.
+
+  wkim-settings-ADDRESS.tar.gz   the settings as that machine has them, for the sake of its other sites
+  wkim-keep                      how many backups stay, so that no machine prunes what another would keep
+  .wkim-*.lock                   the locks
 """
 
 from __future__ import annotations
 
+import contextlib
+import fcntl
+import os
 import pwd
 import re
+import time
+from collections.abc import Iterator
 from pathlib import Path
 
 from . import bundle, checks, node, proxy, system
 from .bundle import Bundle, File
 from .config import Config
-from .layout import LOCAL_UNITS, Layout
+from .layout import LOCAL_UNITS, STATE_DIR, Layout
 from .plan import Phase, Plan
 from .state import State
 from .system import USER, Failure
@@ -31,6 +42,28 @@ Environment=BACKUP_DIR={volume}/wkim
 # With the plus sign it runs as root, which can read all secrets.
 ExecStartPre=+{prefix}/bin/wkim-setup save-settings
 """
+DROP_IN_PATH = LOCAL_UNITS / "wkim-backup.service.d/wkim-setup.conf"
+
+AGREED_KEEP, OFFERED_KEEP = Path("/run/wkim-backup-keep.env"), STATE_DIR / "keep"
+NIGHTLY_PATH, TIMER_PATH = LOCAL_UNITS / "wkim-nightly.service", LOCAL_UNITS / "wkim-backup.timer.d/wkim-setup.conf"
+CLUSTER_DROP_IN = f"""EnvironmentFile=-{AGREED_KEEP}
+# {NIGHTLY_PATH.name} repeats a failed backup, unless another machine has made it by then.
+Restart=no
+"""
+NIGHTLY = """[Unit]
+Description=Nightly backup of the wkim cluster, unless another machine has made it
+Wants={mounts}
+After=wkim.service {mounts}
+
+[Service]
+Type=oneshot
+ExecStart={prefix}/bin/wkim-setup nightly
+"""
+# The timers of the machines fire within a quarter of an hour.
+SAME_ROUND_SECONDS = 20 * 60
+RETRY_SECONDS, TURN_SECONDS, SAVE_SECONDS = 3600, 12 * 3600, 120
+# The mount options and file systems with which a lock holds only on the machine that takes it.
+LOCAL_LOCKS = re.compile(r"\b(nolock|local_lock=(all|flock)|nobrl|9p|virtiofs|fuse\.(?!glusterfs|ceph)[\w-]+)\b")
 
 
 def complete_backups(volume: Path) -> list[Path]:
@@ -57,8 +90,44 @@ def check_owner(layout: Layout, state: State, volume: Path) -> None:
         raise Failure(f"{volume}/wkim has backups that wkim-setup did not set up. Name another folder")
 
 
+@contextlib.contextmanager
+def locked(volume: Path, name: str, seconds: int) -> Iterator[None]:
+    path = volume / f".wkim-{name}.lock"
+    with open(os.open(path, os.O_WRONLY | os.O_CREAT | os.O_NOFOLLOW, 0o600), "wb") as file:
+
+        def is_taken() -> str:
+            try:
+                fcntl.flock(file, fcntl.LOCK_EX | fcntl.LOCK_NB)
+            except BlockingIOError:
+                return "another machine or command holds it"
+            return ""
+
+        system.wait(f"the lock {path}", seconds, is_taken)
+        yield
+
+
+def machine_settings(volume: Path, address: str) -> Path:
+    return volume / SETTINGS.replace(".", f"-{address}.", 1)
+
+
+def agree_on_keep(volume: Path) -> None:
+    """The number that was changed last, on any machine, holds for all. A new machine can only raise it."""
+    settings = system.unit_property("wkim-backup.service", "Environment").replace(" ", "\n").encode()
+    own = re.findall(rb"(?m)^\s*BACKUP_KEEP=[\"']?(.*?)[\"']?\s*$", settings + b"\n" + (system.read(ENVIRONMENT) or b""))[-1]
+    agreed, offered = (system.read(volume / "wkim-keep") or own).strip(), system.read(OFFERED_KEEP)
+    if not own.isdigit() or not agreed.isdigit():
+        raise Failure(f"BACKUP_KEEP in {ENVIRONMENT} and the content of {volume}/wkim-keep must be numbers")
+    if offered is None:
+        agreed = max(agreed, own, key=int)
+    elif offered != own:
+        agreed = own
+    system.write(volume / "wkim-keep", agreed + b"\n", 0o600)
+    system.write(OFFERED_KEEP, own, 0o600)
+    system.write(AGREED_KEEP, b"BACKUP_KEEP=" + agreed + b"\n", 0o644)
+
+
 def save_settings(layout: Layout, state: State) -> None:
-    if not state.backups or not state.is_first:
+    if not state.backups:
         raise Failure("wkim-setup has set up no backups on this machine")
     volume = Path(state.backups)
     if not (volume / "wkim").is_dir():
@@ -70,24 +139,89 @@ def save_settings(layout: Layout, state: State) -> None:
     for path in (layout.config_dir, ENVIRONMENT, *own_units, *map(Path, state.written), *([proxy.FOLDER] if state.proxy else [])):
         saved.add(path)
     # Another machine may have another kind of installation, so it makes its own units.
-    for path in (*(LOCAL_UNITS / name for name in layout.units), node.RESTORE_GATE):
+    for path in (*(LOCAL_UNITS / name for name in layout.units), node.RESTORE_GATE, NIGHTLY_PATH, TIMER_PATH):
         saved.files.pop(path, None)
-    saved.write(volume / SETTINGS, layout)
+    if not state.nodes:
+        saved.write(volume / SETTINGS, layout)
+        return
+    with locked(volume, "settings", SAVE_SECONDS):
+        agree_on_keep(volume)
+        saved.write(machine_settings(volume, state.address), layout)
+        saved.write(volume / SETTINGS, layout)
+        for path in set(volume.glob(machine_settings(volume, "*").name)) - {machine_settings(volume, host) for host in state.nodes}:
+            path.unlink()
+
+
+def report_failure(layout: Layout, reason: str) -> None:
+    """wkim-backup has not run, so the node must hear of the failure in another way."""
+    system.attempt(layout.server, "auto-backup", "--failed", reason.splitlines()[0], "-c", layout.config, as_user=True, show=True)
 
 
 def begin_nightly_backup(layout: Layout, state: State) -> None:
-    """After a failure here, wkim-backup does not run, so the node must hear of it in another way."""
     try:
         save_settings(layout, state)
     except (Failure, OSError) as error:
-        reason = f"the settings cannot be saved: {error}".splitlines()[0]
-        system.attempt(layout.server, "auto-backup", "--failed", reason, "-c", layout.config, as_user=True, show=True)
+        report_failure(layout, f"the settings cannot be saved: {error}")
         raise
 
 
-def plan_backups(plan: Plan, config: Config) -> None:
+def back_up_unless_made(layout: Layout, state: State, since: float) -> bool:
+    """Returns whether the volume now has a backup from after that time."""
+    volume = Path(state.backups)
+    save_settings(layout, state)
+    with locked(volume, "nightly", TURN_SECONDS):
+        # A name from the future, which a wrong clock has left, must not stop the backups.
+        first, last = (time.strftime("auto-%Y-%m-%dT%H%M%S", time.gmtime(at)) for at in (since, time.time() + SAME_ROUND_SECONDS))
+        if made := [backup for backup in complete_backups(volume) if first <= backup.name <= last]:
+            print(f"{made[-1]} has just been made, so no backup is needed.")
+            return True
+        return system.attempt("systemctl", "start", "wkim-backup.service", show=True).returncode == 0
+
+
+def take_turn(layout: Layout) -> None:
+    """Ends when the night's backup exists. If this machine fails or dies, the next one gets the lock and makes it."""
+    since = time.time() - SAME_ROUND_SECONDS
+    while True:
+        try:
+            if back_up_unless_made(layout, State.load(), since):
+                return
+        except (Failure, OSError) as error:
+            print(error)
+            report_failure(layout, f"the backup cannot start: {error}")
+        print("The next attempt is in an hour.", flush=True)
+        time.sleep(RETRY_SECONDS)
+
+
+def reason_to_stay_out(volume: Path) -> str:
+    """Why a machine of a cluster cannot share in the backups. A folder that only has the volume's path is not the volume."""
+    if f"BACKUP_DIR={volume}/wkim\n".encode() in (system.read(DROP_IN_PATH) or b""):
+        return ""
+    if not (volume / SETTINGS).exists():
+        return f"it does not have the cluster's backup volume at {volume}"
+    if found := LOCAL_LOCKS.search(system.run("findmnt", "-no", "FSTYPE,OPTIONS", "-T", volume)):
+        return f"{volume} is mounted with {found[0]}, so two machines could prune it at once"
+    return ""
+
+
+def plan_timer(plan: Plan, volume: Path) -> None:
+    mounts = system.run("systemd-escape", "--path", "--suffix=mount", volume, *volume.parents[:-1]).strip()
+    units = {DROP_IN_PATH: DROP_IN}
+    if plan.state.nodes:
+        units = {DROP_IN_PATH: DROP_IN + CLUSTER_DROP_IN, NIGHTLY_PATH: NIGHTLY, TIMER_PATH: f"[Timer]\nUnit={NIGHTLY_PATH.name}\n"}
+    for path, text in units.items():
+        plan.file(path, File(text.format(mounts=mounts, volume=volume, prefix=plan.layout.prefix).encode(), 0o644))
+    plan.service("wkim-backup.timer")
+
+
+def plan_backups(plan: Plan, config: Config, begins: bool) -> None:
+    """`begins` says that the operator has named the volume on this machine, so it may be empty."""
     volume, layout = Path(plan.state.backups), plan.layout
     folder = volume / "wkim"
+    if plan.state.nodes and not begins and (reason := reason_to_stay_out(volume)):
+        plan.planned.add(DROP_IN_PATH)
+        plan.closing.append(f"This machine makes no backups, because {reason}.\nNo backup is made while the machines that have the "
+                            "volume are down. To change that, mount it here too, as with NFS 4,\nand run `wkim-setup`.")
+        return
     checks.volume_is_there(volume)
     check_owner(layout, plan.state, volume)
     if volume.resolve().is_relative_to(config.root_dir.resolve()):
@@ -100,7 +234,7 @@ def plan_backups(plan: Plan, config: Config) -> None:
 
     # A restore makes one backup however often it is repeated, because each would prune an older one.
     names = [backup.name for backup in complete_backups(volume)]
-    if plan.state.restore:
+    if plan.state.restore and not plan.state.nodes:
         plan.state.restore.setdefault("newest", names[-1:])
     needs_backup = not names or plan.state.restore.get("newest") == names[-1:]
     if names and not plan.state.restore and not plan.state.nodes and not checks.has_entries(config.data_dir):
@@ -110,6 +244,9 @@ def plan_backups(plan: Plan, config: Config) -> None:
     def prepare() -> None:
         # The user of a lost machine may have had another id.
         if folder.exists() and folder.stat().st_uid != pwd.getpwnam(USER).pw_uid:
+            if plan.state.nodes and not begins:
+                raise Failure(f"{folder} belongs to the user id {folder.stat().st_uid}. Give the user {USER} the same id on all "
+                              "machines, or leave the volume unmounted here")
             system.run("chown", "-hR", f"{USER}:", folder)
         node.make_folder(folder, 0o700)
         if system.attempt("test", "-w", folder, as_user=True).returncode != 0:
@@ -121,9 +258,6 @@ def plan_backups(plan: Plan, config: Config) -> None:
             system.systemctl("start", "wkim-backup.service")
 
     plan.add(Phase.PREPARE, f"give {folder} to the user {USER}", prepare)
-    mounts = system.run("systemd-escape", "--path", "--suffix=mount", volume, *volume.parents[:-1]).strip()
-    drop_in = DROP_IN.format(mounts=mounts, volume=volume, prefix=layout.prefix)
-    plan.file(LOCAL_UNITS / "wkim-backup.service.d/wkim-setup.conf", File(drop_in.encode(), 0o644))
-    plan.service("wkim-backup.timer")
+    plan_timer(plan, volume)
     now = ", and make a backup" if needs_backup else ""
     plan.add(Phase.FINISH, f"save the settings and secrets in {volume / SETTINGS}{now}", back_up)

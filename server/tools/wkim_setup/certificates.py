@@ -11,7 +11,7 @@ import tempfile
 from pathlib import Path
 
 from . import system
-from .layout import STATE_DIR
+from .layout import STATE_DIR, Layout
 
 AUTHORITY_KEY = STATE_DIR / "authority.key"
 NODE_DAYS, AUTHORITY_DAYS = 5 * 365, 10 * 365
@@ -32,6 +32,15 @@ authorityKeyIdentifier = keyid
 
 def new_key() -> bytes:
     return system.run("openssl", "genpkey", "-algorithm", "EC", "-pkeyopt", "ec_paramgen_curve:P-256").encode()
+
+
+def authority_key(layout: Layout) -> bytes | None:
+    """Every machine of a cluster has the key, so that any of them can admit a new one. A single server has none yet."""
+    key = system.read(AUTHORITY_KEY)
+    if not key and layout.authority.exists():
+        raise system.Failure(f"this machine lacks {AUTHORITY_KEY}. Run `wkim-setup` on a machine that has it, such as the "
+                             "cluster's first, and then `wkim-setup join` here, with the file that it writes")
+    return key
 
 
 def issue(authority_key: bytes, addresses: list[str]) -> tuple[bytes, dict[str, bytes]]:

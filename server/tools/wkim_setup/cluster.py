@@ -1,4 +1,4 @@
-"""`grow` prepares the first machine for more nodes and writes one file, with which `join` sets up each of them."""
+"""`grow` tells one machine the nodes of the cluster and writes a file, with which `join` sets up each of the others."""
 
 from __future__ import annotations
 
@@ -8,7 +8,7 @@ import secrets
 import shutil
 from pathlib import Path
 
-from . import bundle, certificates, checks, node, probe, server, system
+from . import alerts, bundle, certificates, checks, node, probe, server, system
 from .bundle import Bundle, File
 from .config import CLIENT_API_PORT, Config
 from .layout import STATE_DIR
@@ -30,12 +30,16 @@ def set_nodes(plan: Plan, addresses: list[str], config: Config) -> None:
     if len(own) != 1 or state.address not in ("", own[0]):
         raise Failure(f"exactly one of the addresses must be this machine's{state.address and ', ' + state.address}")
     left_out = {address: number for address, number in state.nodes.items() if address not in addresses}
-    members = probe.local_api(config).members() if left_out else set()
+    is_changed = bool(state.nodes) and set(addresses) != set(state.nodes)
+    members = probe.local_api(config).members() if is_changed else set()
+    if unknown := members - set(state.nodes.values()):
+        raise Failure(f"this machine has not heard of node {min(unknown)}, and could give its id away. Run `wkim-setup join` "
+                      "here with the newest file, or run `grow` on the machine that wrote it")
     for address, number in left_out.items():
         if number in members:
             raise Failure(f"{address} is still node {number} of the cluster. Name all nodes, or remove that one first")
     state.address = own[0]
-    state.nodes = {own[0]: 1, **{address: number for address, number in state.nodes.items() if address in addresses}}
+    state.nodes = {address: number for address, number in state.nodes.items() if address in addresses} or {own[0]: 1}
     for address in addresses:
         if address not in state.nodes:
             state.highest_id += 1
@@ -95,35 +99,41 @@ def plan_certificate(plan: Plan, authority: bytes, own: bytes) -> None:
     plan.file(plan.layout.certificate, File(own, 0o640, USER))
 
 
-def plan_grow(plan: Plan, args: argparse.Namespace) -> None:
+def plan_join_file(plan: Plan) -> None:
+    """Renews this node's certificate, and writes all that another machine needs to take this one's place."""
     state, layout = plan.state, plan.layout
-    if not plan.owns(layout.config) or not state.is_first:
-        raise Failure("run `grow` on the first machine, which wkim-setup has set up")
-    present = Config(layout, layout.config.read_bytes())
-    if not checks.has_entries(present.data_dir):
-        raise Failure(f"{present.data_dir} has no data. Finish the set-up or the restore first")
-    set_nodes(plan, args.addresses or list(state.nodes), present)
-    plan_attachments(plan, args.files, present)
-    key = system.read(certificates.AUTHORITY_KEY)
-    if not key and layout.authority.exists():
-        raise Failure(f"{certificates.AUTHORITY_KEY} is missing. Take it from the settings on the backup volume")
+    key = certificates.authority_key(layout)
     if not key:
         key = certificates.new_key()
         plan.file(certificates.AUTHORITY_KEY, File(key))
     authority, issued = certificates.issue(key, list(state.nodes))
     plan_certificate(plan, authority, issued.pop(state.address))
-    config = server.plan_first_machine(plan)
 
-    def write_join_file() -> None:
-        token = probe.local_api(config).new_token(JOIN_UID, JOIN_SECONDS)
+    def write() -> None:
+        token = probe.local_api(Config(layout, layout.config.read_bytes())).new_token(JOIN_UID, JOIN_SECONDS)
         settings = Bundle(state.for_another_machine(), extras={"token": token.encode(), **issued})
-        settings.add(layout.config_dir)
+        for path in layout.config_dir, certificates.AUTHORITY_KEY, *([alerts.RECEIVERS] if state.alerts else []):
+            settings.add(path)
         del settings.files[layout.certificate]
         settings.write(JOIN_FILE, layout)
 
-    plan.add(Phase.FINISH, f"write {JOIN_FILE}", write_join_file)
-    plan.closing.append(f"Copy {JOIN_FILE} to {', '.join(state.peers)}, and run `wkim-setup join {JOIN_FILE.name}` on each.\n"
-                        "The file has the cluster's secrets, so delete the copies afterwards.")
+    plan.add(Phase.FINISH, f"write {JOIN_FILE}", write)
+    plan.closing.append(f"Copy {JOIN_FILE} to {', '.join(state.peers)}, and run `wkim-setup join {JOIN_FILE.name}` on each,\n"
+                        "on new machines last. The file has the cluster's secrets, so delete the copies afterwards.")
+
+
+def plan_grow(plan: Plan, args: argparse.Namespace) -> None:
+    state, layout = plan.state, plan.layout
+    if not plan.owns(layout.config):
+        raise Failure("run `grow` on a machine that wkim-setup has set up")
+    present = Config(layout, layout.config.read_bytes())
+    if not checks.has_entries(present.data_dir):
+        raise Failure(f"{present.data_dir} has no data. Finish the set-up or the restore first")
+    certificates.authority_key(layout)
+    set_nodes(plan, args.addresses or list(state.nodes), present)
+    plan_attachments(plan, args.files, present)
+    server.plan_machine(plan)
+    plan_join_file(plan)
 
 
 def check_shared_folder(config: Config) -> None:
@@ -136,19 +146,19 @@ def check_shared_folder(config: Config) -> None:
 
 def prove_same_folder(plan: Plan, config: Config, folder: Path) -> None:
     """A copy of the share looks like the share, except that a new upload does not appear in it."""
-    first = plan.state.hosts[0]
-    client = probe.client_api(f"http://{first}:{CLIENT_API_PORT}", JOIN_UID, plan.brought.extras["token"].decode())
+    writer = plan.brought.state.address
+    client = probe.client_api(f"http://{writer}:{CLIENT_API_PORT}", JOIN_UID, plan.brought.extras["token"].decode())
     content = secrets.token_hex(16)
     try:
         file_id = probe.upload(client, JOIN_UID, content.encode(), config.get("files.publicUrl"))
     except Failure as error:
-        raise Failure(f"{error}\nThe first node must be running and reachable. A file from `wkim-setup grow` admits new "
+        raise Failure(f"{error}\nThe node at {writer} must be running and reachable. A file from `wkim-setup grow` admits new "
                       "machines for a week, or until that command runs again") from None
     # Listing the folders keeps NFS from answering with what it has cached.
     reader = 'ls "$0" "$0/${1%%/*}" "$0/${1%/*}" >/dev/null; cat "$0/$1"'
     result = system.attempt("sh", "-c", reader, folder, file_id, as_user=True)
     if result.stdout != content or system.attempt("test", "-w", folder, as_user=True).returncode != 0:
-        raise Failure(f"{folder} is not the folder that {first} uses, or the user {USER} cannot read and write it. Mount "
+        raise Failure(f"{folder} is not the folder that {writer} uses, or the user {USER} cannot read and write it. Mount "
                       "the same share, and give that user the same id on all machines")
 
 
@@ -163,6 +173,8 @@ def plan_join(plan: Plan, args: argparse.Namespace) -> None:
     own = [address for address in brought.state.peers if checks.is_own_address(address)]
     if "token" not in brought.extras:
         raise Failure(f"{args.file} is not a file from `wkim-setup grow`")
+    if certificates.AUTHORITY_KEY not in brought.files:
+        raise Failure(f"{args.file} is from an earlier release. Run `wkim-setup grow` again on {brought.state.address}")
     if len(own) != 1:
         raise Failure(f"this machine must have one of the addresses {', '.join(brought.state.peers)}")
     is_new = not plan.owns(layout.config)
@@ -174,13 +186,12 @@ def plan_join(plan: Plan, args: argparse.Namespace) -> None:
             raise Failure(f"this machine has a node of another cluster. To give it up, run `systemctl stop wkim`, and move "
                           f"{layout.config_dir} and {Config(layout, layout.config.read_bytes()).root_dir} aside")
     plan_certificate(plan, brought.files.pop(layout.authority).content, brought.extras[own[0]])
-    config = node.plan_node(plan)
+    config = server.plan_machine(plan)
     check_shared_folder(config)
     folder = config.files_dir
     if folder and is_new:
         # It needs the node's user, and comes before any file is written.
         plan.add(Phase.PREPARE, f"check that {folder} is the folder of the other nodes", lambda: prove_same_folder(plan, config, folder))
     plan.add_brought_files()
-    node.plan_start(plan, config)
     plan_copy(plan)
     plan.closing.append(f"This machine is node {state.nodes[own[0]]} of {state.name}. Delete {args.file}, which has the cluster's secrets.")

@@ -18,6 +18,7 @@ from .layout import ROOT_DIR, Layout
 from .state import State
 
 TCP_PORT, WEBSOCKET_PORT, API_PORT, MANAGER_PORT, CLIENT_API_PORT, CLUSTER_PORT = 5100, 5200, 5001, 5300, 5400, 11110
+LOCAL_API = f"127.0.0.1:{API_PORT}"
 ENTRY = re.compile(r"( *)([\w.]+):(?=\s|$)(.*)")
 # A line of `check-config -v` for a key that the file sets, and what it has in place of a secret.
 SHOWN = re.compile(r"([\w.]+): ((?:(?!  # ).)*)(?:  # no effect)?")
@@ -31,9 +32,10 @@ def wanted_keys(layout: Layout, state: State) -> dict[str, Any]:
         "rootDir": str(ROOT_DIR),
         "addr": f"tcp://127.0.0.1:{TCP_PORT}",
         "wsAddr": f"ws://{host}:{WEBSOCKET_PORT}",
+        "httpAddr": f"{host}:{API_PORT}" if state.backends else LOCAL_API,
         "clientApi.addr": f"{host}:{CLIENT_API_PORT}",
         "manager.addr": f"{host}:{MANAGER_PORT}",
-        "proxyProtocol.trusted": [min(state.hosts, key=lambda address: state.nodes.get(address, 1))],
+        "proxyProtocol.trusted": state.hosts,
         "cluster.nodeId": state.nodes.get(host, 1),
         "clientJwt.keys": [f"app:HS256:{layout.app_key}"],
         "clientJwt.audience": "chat",

@@ -1,9 +1,10 @@
-"""Brings a lost first machine back from the backup volume.
+"""Brings a lost machine back from the backup volume.
 
 Clients must not reach an empty node, whoever runs the proxy. So the backup is restored without a running node, into a
 folder that gets the data directory's name only when it is whole. Until then, systemd refuses to start the node.
 
-The first machine of a cluster needs no backup while the other nodes have the data: it gets its settings and joins them.
+A machine of a cluster needs no backup while the other nodes have the data: it gets the settings and joins them. Its
+private address tells which one it replaces.
 
 A rehearsal runs while the original serves. It only reads the volume, and gets the node alone: no proxy, which would ask for
 the name's certificate, no backups, which would prune the original's, and no alerts.
@@ -17,7 +18,7 @@ import shutil
 import socket
 from pathlib import Path
 
-from . import backups, bundle, certificates, checks, cluster, node, server, system
+from . import backups, bundle, certificates, checks, cluster, node, proxy, server, system
 from .config import CLUSTER_PORT, Config
 from .plan import Phase, Plan
 from .system import Failure
@@ -54,7 +55,8 @@ def answers(address: str) -> bool:
 def leave_cluster(plan: Plan) -> None:
     """The next `grow` makes a new join token, so a node of the lost cluster that turns up cannot mix with this one."""
     state = plan.state
-    if running := [address for address in state.peers if not state.rehearsal and answers(address)]:
+    others = [address for address in state.nodes if not checks.is_own_address(address)]
+    if running := [address for address in others if not state.rehearsal and answers(address)]:
         raise Failure(f"the node at {running[0]} still runs, and may have newer data. Leave out --alone to join it. "
                       "To go back to the backup, stop all nodes first")
     state.nodes, state.address, state.join_token, state.shared_folder = {}, "", "", ""
@@ -63,17 +65,35 @@ def leave_cluster(plan: Plan) -> None:
         plan.brought.files.pop(path, None)
 
 
-def plan_rejoin(plan: Plan) -> None:
+def take_place(plan: Plan, volume: Path, address: str) -> None:
+    """Any machine may have saved the newest settings, but its certificate and its other sites are not this one's."""
+    brought = plan.brought
+    plan.state.address = address
+    if brought.state.address != address:
+        own = backups.machine_settings(volume, address)
+        sites = bundle.read(own, plan.layout).files if own.exists() else {}
+        brought.files = {path: file for path, file in brought.files.items() if not path.is_relative_to(proxy.FOLDER)}
+        brought.files.update({path: file for path, file in sites.items() if path.is_relative_to(proxy.FOLDER) and path != proxy.SITE})
+    if certificates.AUTHORITY_KEY not in brought.files:
+        raise Failure(f"the settings in {volume} lack {certificates.AUTHORITY_KEY}. Use `wkim-setup grow` and `join` instead")
+    authority, issued = certificates.issue(brought.files[certificates.AUTHORITY_KEY].content, [address])
+    cluster.plan_certificate(plan, authority, issued[address])
+
+
+def plan_rejoin(plan: Plan, volume: Path) -> None:
     state = plan.state
-    if not any(answers(address) for address in state.peers):
-        raise Failure(f"this machine was part of a cluster, and none of its other nodes answers ({', '.join(state.peers)}). "
+    own = [address for address in state.nodes if checks.is_own_address(address)]
+    others = [address for address in state.nodes if address not in own]
+    if not any(answers(address) for address in others):
+        raise Failure(f"this machine was part of a cluster, and none of its other nodes answers ({', '.join(others)}). "
                       "Start them, and nothing is lost. If their data is gone too, repeat the command with --alone")
-    if not checks.is_own_address(state.address):
-        raise Failure(f"the other nodes know this machine as {state.address}. Give it that private address")
+    if len(own) != 1:
+        raise Failure(f"give this machine the private address of the one that it replaces: one of {', '.join(state.nodes)}")
+    take_place(plan, volume, own[0])
     if not state.restore.get("joins"):
         state.restore = {"joins": True}
     state.is_cluster = True  # Without its seeds, the empty node would start a cluster of its own.
-    config = server.plan_first_machine(plan)
+    config = server.plan_machine(plan)
     cluster.check_shared_folder(config)
     cluster.plan_copy(plan)
     plan.closing.append("The node has copied the data from the other nodes, so no backup was needed.")
@@ -165,7 +185,7 @@ def plan_restore(plan: Plan, args: argparse.Namespace) -> None:
     if not plan.state.server:
         plan.state = plan.brought.state.for_another_machine()
     state = plan.state
-    if state.server != plan.brought.state.server or not state.is_first:
+    if state.server != plan.brought.state.server:
         raise Failure(f"this machine is not the one whose backups are in {volume}. Restore on a new machine")
     state.backups, state.rehearsal = str(volume), args.rehearsal
     joins = bool(state.nodes) and not args.alone and not args.rehearsal
@@ -175,7 +195,7 @@ def plan_restore(plan: Plan, args: argparse.Namespace) -> None:
     if joins and source != volume:
         raise Failure("to take a cluster back to a backup, stop all its nodes, and add --alone")
     if joins:
-        plan_rejoin(plan)
+        plan_rejoin(plan, volume)
     elif args.rehearsal:
         plan_rehearsal(plan, volume, source)
     else:
@@ -183,7 +203,7 @@ def plan_restore(plan: Plan, args: argparse.Namespace) -> None:
             leave_cluster(plan)
             plan.closing.append("It is a single node now, with its attachments on its own disk. `wkim-setup grow` adds nodes.")
         backup = choose_backup(plan, volume, source)
-        plan_data(plan, server.plan_first_machine(plan), volume, backup)
+        plan_data(plan, server.plan_machine(plan), volume, backup)
     plan.add_brought_files()
 
     def end() -> None:

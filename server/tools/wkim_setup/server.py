@@ -1,4 +1,4 @@
-"""The plan for the first machine, which every command but `join` ends in."""
+"""The plan for a whole machine, which every command ends in. All machines of a cluster get the same one."""
 
 from __future__ import annotations
 
@@ -6,8 +6,8 @@ import argparse
 import secrets
 from pathlib import Path
 
-from . import alerts, backups, checks, node, probe, proxy, system
-from .config import CLIENT_API_PORT, WEBSOCKET_PORT, Config
+from . import alerts, backups, certificates, checks, node, probe, proxy, system
+from .config import CLIENT_API_PORT, LOCAL_API, WEBSOCKET_PORT, Config
 from .plan import Phase, Plan
 from .system import Failure
 
@@ -49,19 +49,20 @@ def plan_public_test(plan: Plan, config: Config) -> None:
     plan.add(Phase.FINISH, f"send a message and a file through https://{name}", test)
 
 
-def plan_first_machine(plan: Plan, receivers: Path | None = None) -> Config:
+def plan_machine(plan: Plan, receivers: Path | None = None, begins_backups: bool = False) -> Config:
     state = plan.state
     checks.name_resolves(state.name)
     if not (plan.layout.share / "chatdemo").is_dir():
         raise Failure("this installation lacks the chat's pages. Install Node.js 18 or later, and repeat `make install`")
     plan_packages(plan)
+    state.keys.setdefault("httpAddr", LOCAL_API)  # That is what `init` has written.
     config = node.plan_node(plan)
     node.plan_start(plan, config)
-    backups.plan_backups(plan, config)
+    backups.plan_backups(plan, config, begins_backups)
     if state.alerts:
         alerts.plan_alerts(plan, receivers)
     if state.proxy:
-        proxy.plan_proxy(plan)
+        proxy.plan_proxy(plan, config)
     elif plan.owns(proxy.SITE):
         plan.notes.append(f"Caddy and {proxy.SITE} stay as they are, and are yours to change or remove.")
     # With the operator's proxy, the test runs as soon as that answers.
@@ -77,8 +78,8 @@ def plan_first_machine(plan: Plan, receivers: Path | None = None) -> Config:
 
 def plan_setup(plan: Plan, args: argparse.Namespace) -> None:
     state = plan.state
-    if not state.is_first:
-        raise Failure("this machine has joined a cluster. Run wkim-setup on the first machine")
+    if state.nodes:
+        certificates.authority_key(plan.layout)  # A machine without it also lacks the receivers of the alerts.
     if not state.server and not (args.name and args.origin and args.backups):
         raise Failure("a new server needs its name, --origin and --backups. See `wkim-setup --help`")
     before = state.name, state.origins
@@ -89,7 +90,8 @@ def plan_setup(plan: Plan, args: argparse.Namespace) -> None:
     state.alerts = state.alerts or bool(args.alerts)
     # A command that names the server describes it anew, so it can also return to Caddy.
     state.proxy = not args.no_proxy and (state.proxy or bool(args.name))
-    config = plan_first_machine(plan, args.alerts)
+    proxy.choose_backends(state, args.backend, args.remove_backend)
+    config = plan_machine(plan, args.alerts, bool(args.backups))
     if state.nodes and before != (state.name, state.origins):
         plan.closing.append("To give this change to the other nodes, run `wkim-setup grow`, and then `join` on each.")
     plan.closing.append(f"""Put these two lines into a page of {" or ".join(state.origins)}:

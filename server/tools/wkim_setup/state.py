@@ -19,6 +19,8 @@ class State:
     server: str = ""
     name: str = ""
     origins: list[str] = field(default_factory=list)
+    # The networks from which a back-end may call the HTTP API under the public name.
+    backends: list[str] = field(default_factory=list)
     backups: str = ""
     proxy: bool = True
     alerts: bool = False
@@ -42,11 +44,6 @@ class State:
     stale: list[str] = field(default_factory=list)
     # The progress of a restore that has not ended.
     restore: dict[str, Any] = field(default_factory=dict)
-
-    @property
-    def is_first(self) -> bool:
-        """The first machine has the proxy, the backups, the alerts and the certificate authority."""
-        return self.nodes.get(self.address, 1) == 1
 
     @property
     def hosts(self) -> list[str]:

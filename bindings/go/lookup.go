@@ -75,6 +75,7 @@ type Trace struct {
 		AtMs   int64  `json:"at_ms"`
 	} `json:"refused"`
 	KnownSinceMs int64 `json:"known_since_ms"` // earlier deliveries are forgotten
+	Unreachable  []int `json:"unreachable"`    // the nodes that did not answer
 }
 
 // TraceReceivers counts a message's receivers by state.
@@ -85,6 +86,8 @@ type TraceReceivers struct {
 	NotRead      int `json:"not_read"`
 	Offline      int `json:"offline"`
 	Unknown      int `json:"unknown"`
+	// JoinedLater counts those who became members after the message. Total leaves them out.
+	JoinedLater int `json:"joined_later"`
 	// List has up to 100 receivers, starting with those who were not reached.
 	List []struct {
 		UID   string `json:"uid"`

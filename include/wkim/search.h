@@ -56,7 +56,7 @@ typedef struct wkim_search_query {
     wkim_slice slots;      /* one byte per slot: slots with a 0 are skipped */
     wkim_slice uid;        /* the user, or the sender of a message */
     wkim_slice channel_id; /* as stored (a pair in either order), with channel_type */
-    wkim_slice text;       /* a substring of the uid, channel id or payload */
+    wkim_slice text;       /* a substring of the uid, channel id, name or payload */
     wkim_slice client_msg_no;
     int64_t message_id;
     uint64_t since_ms, until_ms; /* messages stored in this period, inclusive */

@@ -231,6 +231,9 @@ struct im_options {
     int (*on_report)(void *user, struct wk_buf *out);
     /* Takes an IM_RELAY, and after WKIM_OK finishes it later; may be NULL. */
     int (*on_relay)(void *user, struct wk_call *c);
+    /* Sets is_member[id] for each node of the cluster; it has WK_NODES_MAX entries.  Returns
+     * WKIM_OK or WKIM_ENOMEM.  Any thread; may be NULL. */
+    int (*list_members)(void *user, bool *is_member);
     struct im_source_options source;
     void *user;
 };

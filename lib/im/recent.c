@@ -101,7 +101,7 @@ uint32_t im_recent_text(uint64_t *item, uint32_t n, wkim_slice text)
     return n + words;
 }
 
-/* id, hash, seq, row, type and length, text */
+/* id, hash, seq, row, sender with length and type, text */
 void im_recent_sent_put(struct im_recent *r, const struct im_recent_sent *s)
 {
     uint64_t item[IM_RECENT_WORDS_MAX];
@@ -112,7 +112,7 @@ void im_recent_sent_put(struct im_recent *r, const struct im_recent_sent *s)
     item[2] = s->no_hash;
     item[3] = s->seq;
     item[4] = s->row;
-    item[5] = (uint64_t)s->id.n << 8 | s->channel_type;
+    item[5] = (uint64_t)s->sender << 32 | (uint64_t)s->id.n << 8 | s->channel_type;
     const uint32_t n = im_recent_text(item, 6, s->id);
     item[0] = im_recent_head(IM_RECENT_SENT, n, s->wall_ms);
     im_recent_put(r, item, n);
@@ -125,6 +125,7 @@ void im_recent_sent_read(struct im_recent_sent *out, const struct im_recent_item
                                     .no_hash = it->more[0],
                                     .seq = it->more[1],
                                     .row = it->more[2],
+                                    .sender = (uint32_t)(it->more[3] >> 32),
                                     .channel_type = (uint8_t)it->more[3],
-                                    .id = wk_slice(it->more + 4, it->more[3] >> 8) };
+                                    .id = wk_slice(it->more + 4, (uint32_t)it->more[3] >> 8) };
 }

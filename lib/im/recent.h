@@ -62,6 +62,7 @@ struct im_recent_sent {
     int64_t message_id;
     uint64_t wall_ms, no_hash, seq; /* seq 0: not stored */
     uint64_t row;                   /* of its rows for webhooks, 0 without */
+    uint32_t sender;                /* im_presence_hash of the uid, which outlives the message */
     uint8_t channel_type;
     wkim_slice id;                  /* of the channel, as stored */
 };

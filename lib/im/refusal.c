@@ -2,6 +2,7 @@
 #include <stdio.h>
 #include "im/internal.h"
 #include "proto/codec.h"
+#include "proto/jsonrpc.h"
 
 #define TEXT_MAX 512u /* of a uid or channel id that is remembered */
 
@@ -93,6 +94,68 @@ void im_refused_read(struct im_refused *out, uint64_t *no_hash, const struct im_
                                 .channel_type = (uint8_t)(it->more[1] >> 16),
                                 .uid = wk_slice(text, uid_n),
                                 .channel_id = wk_slice(text + (uid_n + 7) / 8, id_n) };
+}
+
+void im_refused_json(struct wk_buf *json, const struct im_refused *r, uint64_t wall_ms)
+{
+    const uint8_t reason = im_refused_reason(r);
+
+    wk_buf_printf(json, "{\"at_ms\":%llu,\"message_id\":%lld,\"uid\":", (unsigned long long)wall_ms,
+                  (long long)r->message_id);
+    wk_json_string(json, r->uid);
+    wk_buf_printf(json, ",\"channel_id\":");
+    wk_json_string(json, r->channel_id);
+    wk_buf_printf(json, ",\"channel_type\":%u,\"reason\":%u,\"reason_name\":\"%s\"",
+                  r->channel_type, reason, wk_reason_name(reason));
+    wk_buf_printf(json, ",\"cause\":");
+    wk_json_string(json, wk_str(im_refused_cause(r)));
+    wk_buf_u8(json, '}');
+}
+
+struct of_sender {
+    wkim_slice uid;
+    struct wk_buf rows; /* repeated str, each a JSON object */
+    struct wk_buf row;
+    uint32_t total;
+};
+
+static void refusal_take_of_sender(void *arg, const struct im_recent_item *it)
+{
+    struct of_sender *s = arg;
+    struct im_refused r;
+    uint64_t no_hash;
+
+    im_refused_read(&r, &no_hash, it);
+    if (!wk_slice_eq(r.uid, s->uid))
+        return;
+    wk_buf_clear(&s->row);
+    im_refused_json(&s->row, &r, it->wall_ms);
+    wk_buf_str(&s->rows, wk_buf_slice(&s->row));
+    s->rows.oom |= s->row.oom;
+    s->total++;
+}
+
+void im_refusals_of_sender(struct im *im, wkim_slice uid, uint32_t limit, struct wk_buf *json)
+{
+    struct of_sender s = { .uid = refusal_at_most(uid, TEXT_MAX) };
+    const uint64_t since_ms = im_recent_each(&im->refused, refusal_take_of_sender, &s);
+    struct wk_cursor rows = wk_cursor(wk_buf_slice(&s.rows));
+
+    wk_buf_printf(json, "{\"total\":%u,\"known_since_ms\":%llu,\"items\":[", s.total,
+                  (unsigned long long)since_ms);
+    for (uint32_t left = s.total; left; left--) {
+        const wkim_slice row = wk_cursor_str(&rows);
+
+        if (left > limit)
+            continue;
+        wk_buf_bytes(json, row.p, row.n);
+        if (left > 1)
+            wk_buf_u8(json, ',');
+    }
+    wk_buf_printf(json, "]}");
+    json->oom |= s.rows.oom;
+    wk_buf_fini(&s.rows);
+    wk_buf_fini(&s.row);
 }
 
 void im_send_refused(struct im *im, const struct im_refused *r)

@@ -49,4 +49,8 @@ void im_send_refused(struct im *im, const struct im_refused *r);
 void im_send_call_refused(struct im *im, const struct wk_call *c);
 struct im_recent_item;
 void im_refused_read(struct im_refused *out, uint64_t *no_hash, const struct im_recent_item *it);
+/* Appends it as a JSON object. */
+void im_refused_json(struct wk_buf *json, const struct im_refused *r, uint64_t wall_ms);
+/* As wk_support_refusals describes it.  Any thread */
+void im_refusals_of_sender(struct im *im, wkim_slice uid, uint32_t limit, struct wk_buf *json);
 #endif

@@ -40,6 +40,7 @@
 #include "node/source.h"
 #include "node/start.h"
 #include "node/stop.h"
+#include "node/support.h"
 #include "store/convert.h"
 
 /* Unanswered input may take this share of the memory in the shards, and as much again in the queues
@@ -431,6 +432,7 @@ static int node_make_im(struct wkim_node *n, wkim_error *err)
         .on_report = wk_node_report,
         .on_relay = wk_node_relay_receive,
         .on_delivered = node_delivered,
+        .list_members = wk_support_list_members,
         .user = n
     };
 

@@ -5,18 +5,25 @@ usage: python3 test/api/test_trace.py
 """
 import base64
 import json
+import time
 import unittest
 import urllib.parse
 
 import receiver
 import server as srv
 import wkproto
+from access import data_source
+from manager import ACCOUNTS, Manager, send
 
 SECRET = "not-for-the-log"
 
 
 def b64(text):
     return base64.b64encode(text.encode()).decode()
+
+
+def states(trace):
+    return [(one["uid"], one["state"]) for one in trace["receivers"]["list"]]
 
 
 class Trace(srv.Running, unittest.TestCase):
@@ -153,8 +160,50 @@ class Trace(srv.Running, unittest.TestCase):
         answer = self.trace(server, {"offline": 1}, client_msg_no="no-2", channel_id="g", channel_type=2)
         self.assertEqual((answer["stored"]["deleted"], answer["client_msg_no"]), (False, "no-2"))
         self.ok(server, "/message/delete", {"channel_id": "g", "channel_type": 2, "client_msg_nos": ["no-1"]})
-        answer = self.trace(server, {"offline": 2}, client_msg_no="no-1")   # its sender is not known any more
+        answer = self.trace(server, {"offline": 1, "total": 1}, client_msg_no="no-1")
+        self.assertEqual(states(answer), [("bob", "offline")])
         self.assertEqual((answer["stored"]["message_seq"], answer["stored"]["deleted"]), (1, True))
+
+    def test_the_sender_of_a_message_without_a_row_is_not_offline(self):
+        server = self.serve()
+        send(server, "ann", "bob", "x", kind=1, client_msg_no="deleted")
+        self.ok(server, "/message/delete", {"channel_id": "ann@bob", "channel_type": 1, "client_msg_nos": ["deleted"]})
+        send(server, "ann", "bob", "x", kind=1, client_msg_no="unstored", header={"no_persist": 1})
+        for number in ("deleted", "unstored"):
+            self.assertEqual(states(self.trace(server, client_msg_no=number)), [("bob", "offline")])
+
+    def test_who_joined_later_is_not_offline_and_who_left_is_counted(self):
+        server = self.serve()
+        group = {"channel_id": "g", "channel_type": 2}
+        self.ok(server, "/channel", {**group, "subscribers": ["ann", "bob", "gone"]})
+        gone = self.client(server, "gone")
+        kinds = {"stored": {}, "deleted": {}, "command": {"sync_once": 1}, "unstored": {"no_persist": 1}}
+        for number, header in kinds.items():
+            send(server, "ann", "g", "x", client_msg_no=number, header=header)
+            self.assertIsNotNone(gone.wait("RECV"))
+        self.ok(server, "/message/delete", {**group, "client_msg_nos": ["deleted"]})
+        sent_s = time.time()
+        srv.wait_for(lambda: time.time() > sent_s + 0.02, 5, "a later time of joining")
+        self.ok(server, "/channel/subscriber_add", {**group, "subscribers": ["abel"]})
+        self.ok(server, "/channel/subscriber_remove", {**group, "subscribers": ["gone"]})
+        for number in kinds:
+            answer = self.trace(server, {"total": 2, "offline": 1, "pushed": 1, "joined_later": 1}, client_msg_no=number)
+            self.assertEqual(states(answer), [("bob", "offline"), ("abel", "joined_later")], number)
+        send(server, "ann", "g", "x", client_msg_no="next")
+        self.assertEqual(states(self.trace(server, client_msg_no="next")), [("abel", "offline"), ("bob", "offline")])
+        self.assertEqual(server.stop(), 0)
+        server.start()
+        answer = self.trace(server, client_msg_no="stored", **group)
+        self.assertEqual(states(answer), [("bob", "unknown"), ("abel", "joined_later")])
+
+    def test_members_of_a_data_source_are_offline_only_if_they_are_on_record(self):
+        options, lists = data_source(self)
+        server = self.serve({"datasource": options})
+        self.ok(server, "/channel", {"channel_id": "large", "channel_type": 2, "large": 1})
+        for channel, state in (("small", "offline"), ("large", "unknown")):
+            lists["getSubscribers", channel] = ["ann", "bob"]
+            send(server, "ann", channel, "x", client_msg_no=channel)
+            self.assertEqual(states(self.trace(server, client_msg_no=channel)), [("bob", state)])
 
     def test_a_webhook_is_queued_while_its_receiver_is_away_then_done(self):
         port, = srv.free_ports(1)
@@ -170,6 +219,96 @@ class Trace(srv.Running, unittest.TestCase):
             hooks = self.trace(server, client_msg_no="no-1")["webhooks"]
             self.assertEqual(hooks, {"msg.notify": "done", "msg.offline": "done"})
         srv.eventually(done, 60)
+
+
+class Support(srv.Running, unittest.TestCase):
+    """What the manager API tells somebody who looks into a complaint."""
+
+    def start(self, **options):
+        self.server = self.serve({"cluster": {"slotCount": 4}, **ACCOUNTS, **options})
+        self.admin = Manager([self.server], "admin")
+
+    def api(self, path, **body):
+        status, answer = self.server.post(path, body)
+        self.assertEqual(status, 200, (path, answer))
+        return answer
+
+    def client(self, uid):
+        client = wkproto.login(self.server.tcp, uid)
+        self.addCleanup(client.close)
+        return client
+
+    def test_a_refused_send_is_found_by_its_sender_with_the_block_behind_it(self):
+        self.start()
+        ann, eve = self.client("ann"), self.client("eve")
+        self.assertEqual(self.admin.get("channel/blocks", channel_id="ann@bob")["items"], [])
+        self.api("/user/block", login_uid="bob", uids=["ann"])
+        self.assertEqual(ann.say("g", 2, SECRET)["reasonCode"], 3)
+        self.assertEqual(eve.say("g", 2, SECRET)["reasonCode"], 3)
+        ack = ann.say("bob", 1, SECRET)
+        found = self.admin.get("refusals", from_uid="ann")
+        self.assertEqual([(r["channel_id"], r["reason"]) for r in found["items"]], [("bob", 4), ("g", 3)])
+        self.assertEqual((found["total"], found["unreachable"]), (2, []))
+        self.assertEqual(found["items"][0]["message_id"], str(ack["messageId"]))
+        self.assertLessEqual(found["known_since_ms"], found["items"][1]["at_ms"])
+        newest = self.admin.get("refusals", from_uid="ann", limit=1)
+        self.assertEqual((newest["items"], newest["total"]), (found["items"][:1], 2))
+        self.assertEqual(self.admin.get("refusals", from_uid="an")["items"], [])
+        for pair in ("ann@bob", "bob@ann"):
+            (block,) = self.admin.get("channel/blocks", channel_id=pair)["items"]
+            self.assertEqual((block["uid"], block["blocked_uid"]), ("bob", "ann"))
+        for path, query in (("refusals", {}), ("refusals", {"from_uid": "ann", "limit": "x"}),
+                            ("channel/blocks", {"channel_id": "ann"})):
+            self.assertEqual(self.admin.call("GET", path, **query)[0], 400, query)
+
+    def test_old_refusals_make_room_and_the_answer_says_so(self):
+        self.start()
+        ann, eve = self.client("ann"), self.client("e" * 600)
+        ann.say("g", 2, "x")
+        (old,) = self.admin.get("refusals", from_uid="ann")["items"]
+        for _ in range(300):
+            self.assertEqual(eve.say("g" * 600, 2, "x")["reasonCode"], 3)
+        self.assertEqual(self.admin.get("refusals", from_uid="ann")["items"], [])
+        found = self.admin.get("refusals", from_uid="e" * 600)
+        self.assertEqual(len(found["items"]), 20)
+        self.assertIn(found["total"], range(200, 300))
+        self.assertGreaterEqual(found["known_since_ms"], old["at_ms"])
+
+    def test_a_user_is_known_by_any_sign_and_shows_who_may_write(self):
+        self.start()
+        self.api("/user/token", uid="token", token="t")
+        self.api("/profile/set", uid="named", name="N")
+        self.api("/user/privacy", login_uid="private", who_may_write="known")
+        self.client("online")
+        send(self.server, "writer", "reader", "x", kind=1)
+        for uid in ("token", "named", "private", "online", "writer", "reader"):
+            srv.eventually(lambda uid=uid: self.assertTrue(self.admin.get("user", uid=uid)["known"], uid))
+        self.assertEqual(self.admin.get("user", uid="private")["who_may_write"], "known")
+        self.assertEqual(len(self.admin.get("user", uid="token")["devices"]), 1)
+        typo = self.admin.get("user", uid="tokne")
+        self.assertEqual(typo, {"uid": "tokne", "slot": typo["slot"], "known": False, "banned": False, "devices": [],
+                                "send_banned": False, "who_may_write": "everyone", "allowlist_only": False,
+                                "lists_in_data_source": False, "erasure_keeps_reports": True})
+        self.assertTrue(self.admin.call("POST", "user/erase", uid="token")[1]["keeps_reports"])
+
+    def test_settings_that_change_who_may_write_and_what_an_erasure_keeps(self):
+        self.start(whitelistOffOfPerson=False, retention={"keepAbuseRecords": False}, datasource=data_source(self)[0])
+        user = self.admin.get("user", uid="ann")
+        self.assertEqual((user["allowlist_only"], user["lists_in_data_source"], user["erasure_keeps_reports"]),
+                         (True, True, False))
+        self.assertEqual(self.admin.get("channel/blocks", channel_id="ann@bob"), {"items": [], "lists_in_data_source": True})
+        self.assertFalse(self.admin.call("POST", "user/erase", uid="ann")[1]["keeps_reports"])
+
+    def test_a_group_is_found_by_its_name_and_shows_its_url(self):
+        self.start()
+        club = self.api("/group/create", login_uid="ann", name="Hiking Club 登山", uids=["bob"])["channel_id"]
+        self.api("/channel", channel_id="order", channel_type=2, subscribers=["ann"])
+        self.api("/group/settings", channel_id="order", url="https://shop.example.com/17")
+        self.api("/profile/set", uid="ann", name="Hiking Ann")
+        for text, found in (("hiking", [club]), ("ing Cl", [club]), ("登山", [club]), ("ord", ["order"]), ("sailing", [])):
+            self.assertEqual(self.admin.column("channel_id", "channels", q=text), found, text)
+        self.assertEqual(self.admin.get("channel", channel_id="order", channel_type=2)["url"], "https://shop.example.com/17")
+        self.assertNotIn("url", self.admin.get("channel", channel_id=club, channel_type=2))
 
 
 class Refusals(srv.Running, unittest.TestCase):

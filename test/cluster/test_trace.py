@@ -4,6 +4,7 @@ import urllib.parse
 
 import three
 import wkproto
+from manager import ACCOUNTS, Manager
 from three import srv
 
 ROOMS = ["room%d" % i for i in range(8)]
@@ -11,7 +12,7 @@ ROOMS = ["room%d" % i for i in range(8)]
 
 class Trace(three.Running, unittest.TestCase):
     def setUp(self):
-        self.cluster = self.serve({"cluster": {"slotCount": 8}})
+        self.cluster = self.serve({"cluster": {"slotCount": 8}, **ACCOUNTS})
         self.people = {"on%d" % i: wkproto.login(node.tcp, "on%d" % i) for i, node in enumerate(self.cluster.nodes)}
         for client in self.people.values():
             self.addCleanup(client.close)
@@ -39,10 +40,33 @@ class Trace(three.Running, unittest.TestCase):
             for client in self.people.values():
                 self.assertIsNotNone(client.wait("RECV"))
             self.receivers_are({"client_msg_no": room}, acknowledged=3, offline=1, unknown=0)
+        self.assertEqual(self.trace(client_msg_no=ROOMS[0])["unreachable"], [])
+        for client in self.people.values():
+            self.assertEqual(client.say("elsewhere", 2, "x")["reasonCode"], 3)
+        admin = Manager(self.cluster.nodes[1:], "admin")
+        for node_id, uid in enumerate(self.people, three.FIRST_ID):
+            self.assertEqual(admin.column("node_id", "refusals", from_uid=uid), [node_id])
         self.cluster.lose(self.cluster.nodes[0])
         for room in ROOMS:
             self.receivers_are({"client_msg_no": room, "channel_id": room, "channel_type": 2},
                                acknowledged=2, offline=0, unknown=2)
+        refusals = admin.get("refusals", from_uid="on0")
+        self.assertEqual((refusals["items"], refusals["unreachable"]), ([], [three.FIRST_ID]))
+        srv.eventually(self.names_the_lost_node, 60)
+        # Nodes that start afterwards have never had a link to it.
+        for node in self.cluster.up:
+            node.kill()
+            node.launch()
+        self.cluster.wait()
+        srv.eventually(self.names_the_lost_node, 60)
+
+    def names_the_lost_node(self):
+        for room in ROOMS:
+            trace = self.trace(client_msg_no=room, channel_id=room, channel_type=2)
+            self.assertEqual(trace["unreachable"], [three.FIRST_ID])
+            status, answer = self.cluster.call("GET", "/message/trace?client_msg_no=none")
+            self.assertEqual(status, 404, answer)
+            self.assertIn("node %d did not answer" % three.FIRST_ID, answer["msg"])
 
     def test_a_ban_holds_once_it_is_answered_and_its_refusals_are_found(self):
         for turn in range(40):

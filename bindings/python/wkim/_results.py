@@ -173,6 +173,7 @@ class TraceReceivers:
     pushed: int
     acknowledged: int
     list: typing.List[TraceReceiver]
+    joined_later: int = 0  # they became members after the message, and `total` leaves them out
 
 
 @dataclass(frozen=True)
@@ -200,3 +201,4 @@ class Trace:
     stored: Optional[TraceStored] = None
     receivers: Optional[TraceReceivers] = None
     webhooks: dict[str, str] = field(default_factory=dict)
+    unreachable: list[int] = field(default_factory=list)  # the nodes that did not answer

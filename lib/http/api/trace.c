@@ -9,18 +9,18 @@
 #include <stdio.h>
 #include <time.h>
 
-static void trace_answer_unknown(struct wk_req *r, int64_t since_ms)
+static void trace_answer_unknown(struct wk_req *r, const char *why, int64_t since_ms)
 {
     const time_t since_s = (time_t)(since_ms / 1000);
-    char text[320], when[32] = "";
+    char text[640], when[32] = "";
     struct tm tm;
 
     if (gmtime_r(&since_s, &tm))
         (void)strftime(when, sizeof(when), "%Y-%m-%dT%H:%M:%SZ", &tm);
     (void)snprintf(text, sizeof(text),
-                   "nothing is known of this message: deliveries and refusals are remembered since "
-                   "%s, stored messages are found with their channel_id and channel_type",
-                   when);
+                   "%s: deliveries and refusals are remembered since %s, stored messages are found "
+                   "with their channel_id and channel_type",
+                   why, when);
     wk_answer_problem(r, 404, WK_JSON_TYPE, text, NULL);
 }
 
@@ -30,7 +30,8 @@ static void trace_on(struct wk_http_call *c, const wkim_reply *reply)
     const wkim_trace *trace = wkim_reply_trace(reply);
 
     if (wkim_reply_code(reply) == WKIM_ENOTFOUND) {
-        trace_answer_unknown(c->req, trace ? (int64_t)trace->since_unix_ms : 0);
+        trace_answer_unknown(c->req, wkim_reply_error(reply),
+                             trace ? (int64_t)trace->since_unix_ms : 0);
         return;
     }
     if (wk_enforce_refused(c, reply) || wk_answer_failed(c, reply))

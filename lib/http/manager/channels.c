@@ -64,12 +64,26 @@ static void channels_on_room(struct wk_http_call *c, const wkim_reply *reply)
         wk_respond(c->req, 200, json_incref(row));
 }
 
+/* Returns 0, or -1 for lack of memory. */
+static int channels_add_group(json_t *row, const wkim_group *g)
+{
+    const bool managed = g->owner.n || g->max_members || g->who_sends != WKIM_GROUP_ALL;
+
+    if (g->url.n && json_object_set_new(row, "url", wk_doc_text(g->url)) != 0)
+        return -1;
+    if (!managed)
+        return 0;
+    return json_object_update_new(
+        row, json_pack("{s:o, s:s, s:s, s:I}", "owner", wk_doc_text(g->owner), "who_adds",
+                       wk_group_who(g->who_adds), "who_sends", wk_group_who(g->who_sends),
+                       "max_members", (json_int_t)g->max_members));
+}
+
 static void channels_answer_one(struct wk_page *page)
 {
     struct wk_req *r = page->req;
     const wkim_group *g = page->req->group ? wkim_reply_group(page->req->group) : NULL;
     json_t *row = json_array_get(page->rows, 0);
-    const bool managed = g && (g->owner.n || g->max_members || g->who_sends != WKIM_GROUP_ALL);
 
     if (!row)
         wk_page_refuse(page->req, 404, "channel not found");
@@ -78,11 +92,7 @@ static void channels_answer_one(struct wk_page *page)
         wk_page_call(r, channels_on_room,
                      wkim_room_get(wk_req_node(r), WK_LIT(""), wk_req_query(r, "channel_id"),
                                    wk_req_queue(r), WKIM_TAG(&r->call)));
-    else if (managed &&
-             json_object_update_new(
-                 row, json_pack("{s:o, s:s, s:s, s:I}", "owner", wk_doc_text(g->owner), "who_adds",
-                                wk_group_who(g->who_adds), "who_sends", wk_group_who(g->who_sends),
-                                "max_members", (json_int_t)g->max_members)) != 0)
+    else if (g && channels_add_group(row, g) != 0)
         wk_answer_code(page->req, WKIM_ENOMEM, NULL);
     else
         wk_respond(page->req, 200, json_incref(row));

@@ -5,6 +5,7 @@
 #include "http/route.h"
 #include "node/eraser.h"
 #include "node/scrub.h"
+#include "node/support.h"
 
 #include <wkim/file.h>
 #include <wkim/user.h>
@@ -41,12 +42,14 @@ static void erase_on_progress(struct wk_http_call *c, const wkim_reply *reply)
         wk_answer_code(r, rc, NULL);
     else
         wk_respond(r, posted ? 202 : 200,
-                   json_pack("{s:o, s:s, s:s, s:i, s:i, s:I, s:I, s:I, s:I}", "uid",
+                   json_pack("{s:o, s:s, s:s, s:i, s:i, s:I, s:I, s:I, s:I, s:b}", "uid",
                              wk_doc_text(uid), "file_prefix", prefix, "state",
                              p.finished_ms ? "done" : "running", "slots_done", (int)p.slots_done,
                              "slots_total", (int)p.slots_total, "messages", (json_int_t)p.messages,
                              "memberships", (json_int_t)p.memberships, "started_ms",
-                             (json_int_t)p.started_ms, "finished_ms", (json_int_t)p.finished_ms));
+                             (json_int_t)p.started_ms, "finished_ms", (json_int_t)p.finished_ms,
+                             "keeps_reports",
+                             wk_support_rules(wk_req_node(r)).erasure_keeps_reports));
 }
 
 static void erase_show(struct wk_req *r, wkim_slice uid)

@@ -2,8 +2,6 @@
  * clients: what it refused, what it pushed, what they acknowledged. */
 #include "im/history/internal.h"
 #include "im/refusal.h"
-#include "proto/codec.h"
-#include "proto/jsonrpc.h"
 
 #define ANSWER_BYTES_MAX (16u << 20) /* of one node */
 
@@ -47,6 +45,7 @@ static void recall_take(void *arg, const struct im_recent_item *it)
         wk_buf_u64(&s->rest, sent.seq);
         wk_buf_u64(&s->rest, sent.row);
         im_channel_key_encode(&s->rest, sent.channel_type, sent.id);
+        wk_buf_u32(&s->rest, sent.sender);
         recall_put(s, it);
     } else if (s->message_id && it->message_id == s->message_id) {
         wk_buf_u32(&s->rest, (uint32_t)it->more[0]);
@@ -75,22 +74,11 @@ static void recall_count_refusal(void *arg, const struct im_recent_item *it)
 static void recall_take_refusal(void *arg, const struct im_recent_item *it)
 {
     struct search *s = arg;
-    struct wk_buf *json = &s->rest;
     struct im_refused r;
 
     if (!recall_read_refusal(s, &r, it) || s->refusals-- > IM_REFUSALS_TOLD)
         return;
-    wk_buf_printf(json, "{\"at_ms\":%llu,\"message_id\":%lld,\"uid\":",
-                  (unsigned long long)it->wall_ms, (long long)it->message_id);
-    wk_json_string(json, r.uid);
-    wk_buf_printf(json, ",\"channel_id\":");
-    wk_json_string(json, r.channel_id);
-    const uint8_t reason = im_refused_reason(&r);
-    wk_buf_printf(json, ",\"channel_type\":%u,\"reason\":%u,\"reason_name\":\"%s\"", r.channel_type,
-                  reason, wk_reason_name(reason));
-    wk_buf_printf(json, ",\"cause\":");
-    wk_json_string(json, wk_str(im_refused_cause(&r)));
-    wk_buf_u8(json, '}');
+    im_refused_json(&s->rest, &r, it->wall_ms);
     recall_put(s, it);
 }
 
@@ -129,6 +117,7 @@ enum wk_call_result im_recall_handle(struct im *im, struct wk_call *c)
 struct question {
     struct wk_call call;
     struct im_recall *recall;
+    uint16_t node;
 };
 
 static void recall_since(struct im_recall *r, uint64_t wall_ms)
@@ -152,6 +141,7 @@ static void recall_answered(struct wk_call *c)
         wk_buf_bytes(&r->items, c->out.p, c->out.n);
     else if (c->node == r->is->im->opt.node_id && c->code != WKIM_OK)
         r->code = c->code;
+    r->unreachable[q->node] = c->code != WKIM_OK;
     recall_since(r, counts ? c->number[0] : im_wall_ms(r->is->im));
     wk_call_fini(c);
     wk_free(q);
@@ -167,6 +157,7 @@ static void recall_ask_node(struct im_recall *r, uint16_t node, struct wk_blob *
         return;
     }
     q->recall = r;
+    q->node = node;
     wk_call_init(&q->call, IM_RECALL, wk_blob_ref(in), recall_answered);
     q->call.slot = wk_slot_id(r->is->slot);
     q->call.origin = wk_slot_shard(r->is->slot);
@@ -182,6 +173,10 @@ void im_recall_ask(struct im_recall *r, int64_t message_id, uint64_t no_hash)
 
     wk_buf_clear(&r->items);
     r->message_id = message_id;
+    /* Every member counts as unreachable until it has answered. */
+    memset(r->unreachable, 0, sizeof(r->unreachable));
+    if (o->list_members && o->list_members(o->user, r->unreachable) != WKIM_OK)
+        r->code = WKIM_ENOMEM;
     r->waiting = 1; /* so that answers that come at once do not end it */
     for (uint16_t node = 0; node < WK_NODES_MAX; node++) {
         if (node == o->node_id || wk_cluster_member_link(o->cluster, node))

@@ -10,13 +10,16 @@
 
 #define PENDING_LOOKS 20000 /* rows of a webhook looked at for one message */
 
-/* A receiver as its connections tell; the higher one counts. */
-enum state { UNKNOWN, OFFLINE, UNREAD, PUSHED, ACKED, STATES };
-static const char *const state_names[STATES] = { "unknown", "offline", "not_read", "pushed",
-                                                 "acknowledged" };
+#define MEMBERS_QUICK 1000  /* reading the rows of more members is a slow job */
+
+/* A receiver as its member row and its connections tell; the higher one counts. */
+enum state { UNKNOWN, JOINED_LATER, OFFLINE, UNREAD, PUSHED, ACKED, STATES };
+static const char *const state_names[STATES] = { "unknown",  "joined_later", "offline",
+                                                 "not_read", "pushed",       "acknowledged" };
 struct seen {
     uint32_t who; /* im_recent_who */
     uint8_t state;
+    bool named; /* it belongs to one of the channel's present receivers */
     uint64_t wall_ms;
 };
 
@@ -38,6 +41,7 @@ struct story {
     bool stored;
     bool live;                  /* the channel is open, and nothing is recorded of viewers */
     struct im_recent_sent sent; /* id.n 0: not known; borrowed from the items */
+    bool knows_sender;          /* sent.sender is set */
     struct refusal refusals[IM_REFUSALS_TOLD]; /* oldest first */
     uint32_t n_refusals;
     struct seen *seen;
@@ -70,6 +74,9 @@ static void trace_take_sent(struct story *s, uint64_t wall_ms, struct wk_cursor 
     sent.seq = wk_cursor_u64(c);
     sent.row = wk_cursor_u64(c);
     im_channel_key_decode(c, &key);
+    const bool knows_sender = wk_cursor_left(c) != 0;
+    if (knows_sender)
+        sent.sender = wk_cursor_u32(c);
     if (c->bad || wall_ms < s->sent.wall_ms)
         return;
     if (s->key.id.n &&
@@ -79,6 +86,7 @@ static void trace_take_sent(struct story *s, uint64_t wall_ms, struct wk_cursor 
     sent.channel_type = key.type;
     sent.id = key.id;
     s->sent = sent;
+    s->knows_sender = knows_sender;
 }
 
 static void trace_add_seen(struct story *s, uint32_t who, uint64_t wall_ms, enum state state)
@@ -114,6 +122,7 @@ static void trace_take_items(struct story *s)
     struct wk_cursor all = wk_cursor(wk_buf_slice(&s->recall.items));
 
     s->sent = (struct im_recent_sent){ 0 };
+    s->knows_sender = false;
     s->n_refusals = s->n_seen = 0;
     while (wk_cursor_left(&all) && !all.bad) {
         const uint8_t kind = wk_cursor_u8(&all);
@@ -156,12 +165,54 @@ static void trace_sort_seen(struct story *s)
 
 /* ---- receivers ------------------------------------------------------------------------------- */
 
+static uint64_t trace_sent_ms(const struct story *s)
+{
+    return s->stored ? s->record.timestamp_ms : s->sent.wall_ms;
+}
+
+struct joining {
+    struct story *story;
+    uint64_t seq; /* 0: the message has no number in the channel itself, so the time decides */
+    bool by_source;
+};
+
+static int trace_take_member(void *arg, wkim_slice uid, const struct wk_row_member *row)
+{
+    const struct joining *j = arg;
+    const bool by_seq = j->seq && row->join_seq;
+    const bool later = by_seq ? row->join_seq > j->seq : row->created_ms > trace_sent_ms(j->story);
+
+    /* A data source's member gets a row with the next stored message, which may be much later. */
+    if (!later)
+        trace_add_seen(j->story, im_presence_hash(uid), 0, OFFLINE);
+    else if (by_seq || !j->by_source)
+        trace_add_seen(j->story, im_presence_hash(uid), row->created_ms, JOINED_LATER);
+    return 0;
+}
+
+/* Only a member's row proves that they were a member when the message was sent. */
+static int trace_read_members(struct story *s)
+{
+    const struct wk_channel_key key = { s->key.type, trace_base_of(s->key.type, s->key.id) };
+    const wkim_slice stored_id = s->stored ? s->record.channel_id : s->sent.id;
+    struct joining j = { .story = s, .by_source = im_source_owns(s->is->im, key.type) };
+
+    if (!s->members || s->live || !stored_id.n)
+        return WKIM_OK;
+    if (wk_slice_eq(stored_id, key.id))
+        j.seq = s->stored ? s->record.message_seq : s->sent.seq;
+    return wk_member_scan(wk_slot_store(s->is->slot), wk_slot_id(s->is->slot), &key,
+                          j.by_source ? WK_LIST_SOURCE : WK_LIST_SUBSCRIBER, WK_LIT(""),
+                          trace_take_member, &j);
+}
+
+/* The order of the list.  Those whom it did not reach come first: they are why somebody asks. */
+enum part { NOT_REACHED, REACHED, NO_RECEIVERS, PARTS };
+
 struct receivers {
-    const struct story *story;
-    wkim_slice from;
-    uint64_t sent_ms;
-    uint32_t count[STATES], total, listed;
-    bool reached;     /* which of them are being listed */
+    struct story *story;
+    uint32_t count[STATES], listed;
+    enum part part; /* that is being listed */
     struct wk_buf list;
 };
 
@@ -175,7 +226,9 @@ static int trace_find_who(const void *key, const void *row)
 static void trace_list_receiver(struct receivers *r, wkim_slice uid, enum state state,
                                 uint64_t wall_ms)
 {
-    if (r->listed == WK_TRACE_RECEIVERS_MAX || r->reached != (state == ACKED))
+    static const enum part parts[STATES] = { [ACKED] = REACHED, [JOINED_LATER] = NO_RECEIVERS };
+
+    if (r->listed == WK_TRACE_RECEIVERS_MAX || r->part != parts[state])
         return;
     wk_buf_printf(&r->list, "%s{\"uid\":", r->listed++ ? "," : "");
     wk_json_string(&r->list, uid);
@@ -183,52 +236,58 @@ static void trace_list_receiver(struct receivers *r, wkim_slice uid, enum state 
                   (unsigned long long)wall_ms);
 }
 
-static void trace_look_at(struct receivers *r, wkim_slice uid, uint32_t who, bool count)
+/* unrecorded: the state of somebody of whom nothing is recorded. */
+static void trace_look_at(struct receivers *r, wkim_slice uid, uint32_t who, enum state unrecorded)
 {
     const struct story *s = r->story;
-    const struct seen *v =
+    struct seen *v =
         s->n_seen ? bsearch(&who, s->seen, s->n_seen, sizeof(*v), trace_find_who) : NULL;
-    const bool known = s->recall.since_ms <= r->sent_ms;
-    const enum state state = v ? v->state : known ? OFFLINE : UNKNOWN;
+    const bool is_sender =
+        s->stored ? wk_slice_eq(uid, s->record.from_uid) : s->knows_sender && who == s->sent.sender;
+    const bool silence_counts =
+        s->recall.since_ms <= trace_sent_ms(s) && (s->stored || s->knows_sender);
+    enum state state = v ? v->state : unrecorded;
 
-    if (!v && wk_slice_eq(uid, r->from))
+    if (v)
+        v->named = true;
+    if (is_sender && state <= OFFLINE)
         return; /* it has the message */
-    if (count) {
+    if (state == OFFLINE && !silence_counts)
+        state = UNKNOWN;
+    if (r->part == NOT_REACHED)
         r->count[state]++;
-        r->total++;
-    }
     trace_list_receiver(r, uid, state, v ? v->wall_ms : 0);
 }
 
-static void trace_walk_receivers(struct receivers *r, const wkim_channel_id *id,
-                                 const struct im_members *members, bool count)
+static void trace_walk_receivers(struct receivers *r, const wkim_channel_id *id)
 {
+    const struct im_members *members = r->story->members;
     struct im_members_at at = { 0 };
     const struct im_member *m;
     wkim_slice uid;
 
     for (uint8_t i = 0; i < id->n_uids; i++)
         if (!members || !im_members_has(members, id->uids[i]))
-            trace_look_at(r, id->uids[i], im_presence_hash(id->uids[i]), count);
+            trace_look_at(r, id->uids[i], im_presence_hash(id->uids[i]), OFFLINE);
     while (members && (m = im_members_next(members, &at, &uid)))
-        trace_look_at(r, uid, m->hash, count);
+        trace_look_at(r, uid, m->hash, UNKNOWN);
 }
 
-/* Those whom it did not reach are listed first: they are why somebody asks. */
-static void trace_put_receivers(struct story *s, struct wk_buf *out, const wkim_channel_id *id,
-                                const struct im_members *members, wkim_slice from, uint64_t sent_ms)
+static void trace_put_receivers(struct story *s, struct wk_buf *out, const wkim_channel_id *id)
 {
-    struct receivers r = { .story = s, .from = from, .sent_ms = sent_ms };
+    struct receivers r = { .story = s };
+    uint32_t total = 0;
 
-    trace_walk_receivers(&r, id, members, true);
-    r.reached = true;
-    trace_walk_receivers(&r, id, members, false);
-    if (!members && !id->n_uids) { /* its sender named them: only those whom it reached are known */
-        for (uint32_t i = 0; i < s->n_seen; i++)
+    for (r.part = NOT_REACHED; r.part < PARTS; r.part++)
+        trace_walk_receivers(&r, id);
+    /* It also reached people who have left since, or whom its sender named.  Only their number is
+     * known. */
+    for (uint32_t i = 0; i < s->n_seen; i++)
+        if (!s->seen[i].named && s->seen[i].state > OFFLINE)
             r.count[s->seen[i].state]++;
-        r.total = s->n_seen;
-    }
-    wk_buf_printf(out, ",\"receivers\":{\"total\":%u", r.total);
+    for (int i = UNKNOWN; i < STATES; i++)
+        total += i == JOINED_LATER ? 0 : r.count[i];
+    wk_buf_printf(out, ",\"receivers\":{\"total\":%u", total);
     for (int i = ACKED; i >= UNKNOWN; i--)
         wk_buf_printf(out, ",\"%s\":%u", state_names[i], r.count[i]);
     wk_buf_printf(out, ",\"list\":[");
@@ -267,8 +326,7 @@ static void trace_put_stored(struct story *s, struct wk_buf *out)
     wk_buf_printf(out, ",\"stored\":{\"slot\":%u,\"message_seq\":%llu", wk_slot_id(s->is->slot),
                   (unsigned long long)seq);
     wk_buf_printf(out, ",\"at_ms\":%llu,\"deleted\":%s}",
-                  (unsigned long long)(s->stored ? s->record.timestamp_ms : s->sent.wall_ms),
-                  s->stored ? "false" : "true");
+                  (unsigned long long)trace_sent_ms(s), s->stored ? "false" : "true");
     if (!s->stored)
         return;
     wk_buf_printf(out, ",\"webhooks\":{");
@@ -300,18 +358,33 @@ static void trace_put_way(struct story *s, struct wk_buf *out)
     }
     trace_put_stored(s, out);
     if (!s->live)
-        trace_put_receivers(s, out, &id, s->members,
-                            s->stored ? s->record.from_uid : wk_slice(NULL, 0),
-                            s->stored ? s->record.timestamp_ms : s->sent.wall_ms);
+        trace_put_receivers(s, out, &id);
     wk_buf_u8(out, ',');
 }
 
+static void trace_put_unreachable(const struct story *s, struct wk_buf *out)
+{
+    const char *separator = "";
+
+    for (unsigned node = 0; node < WK_NODES_MAX; node++) {
+        if (!s->recall.unreachable[node])
+            continue;
+        wk_buf_printf(out, "%s%u", separator, node);
+        separator = ", ";
+    }
+}
+
+/* With WKIM_ENOTFOUND, the answer is the ids of the nodes that did not answer, as text. */
 static void trace_tell(struct story *s, struct wk_call *c)
 {
+    c->code = trace_read_members(s);
+    if (c->code != WKIM_OK)
+        return;
     trace_sort_seen(s);
     c->number[0] = s->recall.since_ms;
     if (!s->stored && !s->sent.id.n && !s->n_refusals) {
         c->code = WKIM_ENOTFOUND;
+        trace_put_unreachable(s, &c->out);
         return;
     }
     wk_buf_u8(&c->out, '{');
@@ -322,6 +395,8 @@ static void trace_tell(struct story *s, struct wk_call *c)
             wk_buf_u8(&c->out, ',');
         wk_buf_bytes(&c->out, s->refusals[i].json.p, s->refusals[i].json.n);
     }
+    wk_buf_printf(&c->out, "],\"unreachable\":[");
+    trace_put_unreachable(s, &c->out);
     wk_buf_printf(&c->out, "],\"known_since_ms\":%llu}", (unsigned long long)c->number[0]);
     if (s->oom)
         c->code = WKIM_ENOMEM;
@@ -413,9 +488,11 @@ static void trace_recalled(struct im_recall *r)
 {
     struct story *s = WK_CONTAINER(r, struct story, recall);
     struct wk_call *c = s->call;
+    const bool slow = s->members && s->members->n > MEMBERS_QUICK;
 
     c->code = r->items.oom ? WKIM_ENOMEM : r->code;
-    if (c->code != WKIM_OK || im_read_then(s->is, c, trace_read, trace_go_on) == WK_CALL_DONE)
+    if (c->code != WKIM_OK ||
+        (slow ? im_read_slowly : im_read_then)(s->is, c, trace_read, trace_go_on) == WK_CALL_DONE)
         trace_go_on(s->is, c);
 }
 

@@ -323,6 +323,7 @@ static void message_note_sent(struct im_slot *is, const struct wk_record *r, uin
                                                      .no_hash = im_recent_no(r->client_msg_no),
                                                      .seq = r->message_seq,
                                                      .row = row,
+                                                     .sender = im_presence_hash(r->from_uid),
                                                      .channel_type = r->channel_type,
                                                      .id = r->channel_id });
 }

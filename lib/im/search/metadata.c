@@ -29,35 +29,49 @@ static int metadata_browse_by_uid(struct im_scan *scan, enum wk_table table, wk_
     return wk_browse(scan->store, &range, each, arg);
 }
 
+/* What a scan needs to look for the query's text in names. */
+struct names {
+    struct wk_buf profile; /* the row that was read last */
+    struct im_text_filter filter;
+};
+
+static void metadata_names_fini(struct names *names)
+{
+    im_text_filter_fini(&names->filter);
+    wk_buf_fini(&names->profile);
+}
+
+/* 1 if the id, or with `by_name` the name, has the query's text, 0, or an error. */
+static int metadata_text_matches(struct im_scan *scan, struct names *names,
+                                 const struct wk_channel_key *key, bool by_name)
+{
+    const bool by_id = im_scan_text_matches(scan, key->id);
+    struct im_profile p;
+
+    if (by_id || !by_name)
+        return by_id;
+    scan->cost += IM_SCAN_SEEK_COST;
+    const int rc = im_profile_get(scan->store, scan->slot, key, &names->profile, &p);
+    return rc == WKIM_OK && p.name.n ? im_text_filter_passes(&names->filter, WK_LIT(""), p.name)
+                                     : rc;
+}
+
 /* A user has no row: it is the sum of adjacent device rows. */
 struct user {
     struct im_scan *scan;
-    struct wk_buf uid, profile;
-    struct im_text_filter filter;
+    struct wk_buf uid;
+    struct names names;
     uint64_t devices, created_ms, updated_ms;
 };
-
-/* 1 if the uid or the name has the query's text, 0, or an error. */
-static int metadata_user_matches(struct user *user, const struct wk_channel_key *person)
-{
-    struct im_scan *scan = user->scan;
-    const bool by_uid = im_scan_text_matches(scan, person->id);
-    struct im_profile p;
-
-    if (by_uid || !scan->is->im->opt.all_users)
-        return by_uid;
-    scan->cost += IM_SCAN_SEEK_COST;
-    const int rc = im_profile_get(scan->store, scan->slot, person, &user->profile, &p);
-    return rc == WKIM_OK && p.name.n ? im_text_filter_passes(&user->filter, WK_LIT(""), p.name)
-                                     : rc;
-}
 
 static int metadata_add_user(struct user *user)
 {
     struct im_scan *scan = user->scan;
     const struct wk_channel_key person = { WKIM_CHANNEL_PERSON, wk_buf_slice(&user->uid) };
     struct wk_row_channel flags = { 0 };
-    const int matches = person.id.n ? metadata_user_matches(user, &person) : 0;
+    const bool by_name = scan->is->im->opt.all_users;
+    const int matches =
+        person.id.n ? metadata_text_matches(scan, &user->names, &person, by_name) : 0;
 
     if (matches <= 0 || !metadata_begin(scan, person.id, user->created_ms, user->updated_ms))
         return matches < 0 ? matches : WKIM_OK;
@@ -119,8 +133,8 @@ static int metadata_tokenless_row(void *arg, const struct wk_browse_row *row)
     scan->cost += IM_SCAN_SEEK_COST;
     int rc = wk_browse(scan->store, &devices, metadata_any_row, NULL);
     if (rc == WKIM_OK)
-        rc = im_profile_get(scan->store, scan->slot, &row->channel, &user->profile, &p);
-    if (rc != WKIM_OK || !(user->profile.n || row->u.channel.ban || row->u.channel.send_ban))
+        rc = im_profile_get(scan->store, scan->slot, &row->channel, &user->names.profile, &p);
+    if (rc != WKIM_OK || !(user->names.profile.n || row->u.channel.ban || row->u.channel.send_ban))
         return rc < 0 ? rc : 0;
     wk_buf_clear(&user->uid);
     wk_buf_bytes(&user->uid, devices.uid.p, devices.uid.n);
@@ -146,15 +160,14 @@ static int metadata_scan_tokenless(struct user *user)
 
 int im_scan_for_users(struct im_scan *scan)
 {
-    struct user user = { .scan = scan, .filter.query = scan->query.text };
+    struct user user = { .scan = scan, .names.filter.query = scan->query.text };
     int rc = metadata_browse_by_uid(scan, WK_TABLE_DEVICE, metadata_user_row, &user);
 
     if (rc >= 0)
         rc = metadata_add_user(&user);
     if (rc >= 0 && !scan->resume.n && scan->is->im->opt.all_users)
         rc = metadata_scan_tokenless(&user);
-    im_text_filter_fini(&user.filter);
-    wk_buf_fini(&user.profile);
+    metadata_names_fini(&user.names);
     wk_buf_fini(&user.uid);
     return rc;
 }
@@ -227,17 +240,27 @@ static bool metadata_channel_matches(const wkim_search_query *query,
            metadata_size_matches(row->n_deny, query->denylist_min, query->denylist_below);
 }
 
+struct channels {
+    struct im_scan *scan;
+    struct names names;
+};
+
 /* A channel without a stored row is only a result if it has messages. */
-static int metadata_add_channel(struct im_scan *scan, const struct wk_browse_row *found,
+static int metadata_add_channel(struct channels *channels, const struct wk_browse_row *found,
                                 bool stored)
 {
+    struct im_scan *scan = channels->scan;
     const struct wk_row_channel *row = &found->u.channel;
     struct im_stamp last;
 
-    if (!metadata_channel_matches(&scan->query, row) ||
-        !im_scan_text_matches(scan, found->channel.id) ||
-        !metadata_begin(scan, found->key, row->created_ms, row->updated_ms))
+    if (!metadata_channel_matches(&scan->query, row))
         return WKIM_OK;
+    /* A direct chat has no name, and a user's name is for the search of users. */
+    const int matches = metadata_text_matches(scan, &channels->names, &found->channel,
+                                              found->channel.type != WKIM_CHANNEL_PERSON);
+
+    if (matches <= 0 || !metadata_begin(scan, found->key, row->created_ms, row->updated_ms))
+        return matches < 0 ? matches : WKIM_OK;
     const int rc = im_scan_newest(scan, &found->channel, row->retained_from, UINT64_MAX,
                                   row->holed_to != 0, &last);
 
@@ -260,7 +283,8 @@ static int metadata_add_channel(struct im_scan *scan, const struct wk_browse_row
 
 static int metadata_channel_row(void *arg, const struct wk_browse_row *row)
 {
-    struct im_scan *scan = arg;
+    struct channels *channels = arg;
+    struct im_scan *scan = channels->scan;
     const wkim_search_query *query = &scan->query;
 
     if (im_scan_pause(scan, row))
@@ -268,11 +292,12 @@ static int metadata_channel_row(void *arg, const struct wk_browse_row *row)
     if ((query->channel_type && row->channel.type != query->channel_type) ||
         (query->channel_id.n && !wk_slice_eq(row->channel.id, query->channel_id)))
         return 0;
-    return metadata_add_channel(scan, row, true);
+    return metadata_add_channel(channels, row, true);
 }
 
-static int metadata_get_channel(struct im_scan *scan)
+static int metadata_get_channel(struct channels *channels)
 {
+    struct im_scan *scan = channels->scan;
     struct wk_browse_row row = { .channel = { scan->query.channel_type, scan->query.channel_id },
                                  .u.channel = { 0 } };
     struct wk_key key = { 0 };
@@ -282,14 +307,17 @@ static int metadata_get_channel(struct im_scan *scan)
         return rc;
     wk_key_channel(&key, &row.channel);
     row.key = wk_key_slice(&key);
-    return metadata_add_channel(scan, &row, rc == WKIM_OK);
+    return metadata_add_channel(channels, &row, rc == WKIM_OK);
 }
 
 int im_scan_for_channels(struct im_scan *scan)
 {
     const struct wk_browse_range range = im_scan_range(scan, WK_TABLE_CHANNEL);
+    struct channels channels = { .scan = scan, .names.filter.query = scan->query.text };
+    const int rc = scan->query.channel_id.n && scan->query.channel_type
+                       ? metadata_get_channel(&channels)
+                       : wk_browse(scan->store, &range, metadata_channel_row, &channels);
 
-    if (scan->query.channel_id.n && scan->query.channel_type)
-        return metadata_get_channel(scan);
-    return wk_browse(scan->store, &range, metadata_channel_row, scan);
+    metadata_names_fini(&channels.names);
+    return rc;
 }

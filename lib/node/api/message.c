@@ -241,6 +241,14 @@ static int message_put_find(struct wkim_node *n, const wkim_message_find *f, siz
 /* Also when nothing is known. */
 static void message_fill_trace(struct wk_api_call *a, struct wkim_reply *r)
 {
+    const wkim_slice unreachable = wk_buf_slice(&a->call.out);
+
+    if (a->call.code == WKIM_ENOTFOUND && unreachable.n)
+        (void)snprintf(r->text, sizeof(r->text),
+                       "node %.*s did not answer, and the others know nothing of this message",
+                       (int)unreachable.n, unreachable.p);
+    else if (a->call.code == WKIM_ENOTFOUND)
+        (void)snprintf(r->text, sizeof(r->text), "nothing is known of this message");
     WK_REPLY_ANSWER(r, TRACE, trace, .json = wkim_reply_json(r),
                     .since_unix_ms = a->call.number[0]);
 }

@@ -1,0 +1,52 @@
+/* The exchange of settings between the members of a cluster.  All of it runs on shard 0, or while
+ * the shard threads do not run. */
+#ifndef WK_NODE_SETTINGS_EXCHANGE_H
+#define WK_NODE_SETTINGS_EXCHANGE_H
+#include <wkim/node.h>
+
+struct wk_exchange;
+struct wk_members;
+
+/* A running member is heard within this time, which is longer than any pause between two dials. */
+#define WK_EXCHANGE_CONTACT_MS 6000
+#define WK_EXCHANGE_TICK_MS 1000
+
+/* The values that travel whole, because ../retention.c chooses among them.  The order is stored
+ * and sent. */
+enum wk_shared {
+    WK_SHARED_ON, /* wk_retention_is_asked_for */
+    WK_SHARED_AGE,
+    WK_SHARED_MESSAGES,
+    WK_SHARED_BYTES,
+    WK_SHARED_FORGET,
+    WK_SHARED_ABUSE,
+    WK_SHARED_CLOCK,
+    WK_SHARED_FEED,
+    WK_SHARED_FEED_AGE,
+    WK_SHARED_FEED_BYTES,
+    WK_SHARED_FILES,       /* Releases before 0.9.0 end before this one, and so keep the files. */
+    WK_SHARED_FORGET_FROM, /* a Unix time and no setting; 0.9.0 ends before this one */
+    WK_SHARED_NOT_OFF,     /* retention.on, which is true by default */
+    WK_SHARED_FIRST_START, /* a Unix time, see config/first_start.h */
+    WK_SHARED_EVENTS,      /* the webhook events that the node sends, as bits */
+    WK_SHARED_KEYS
+};
+
+/* Runs at each tick, before the members are asked. */
+typedef void wk_exchange_tick_fn(void *user, const struct wk_members *m, uint64_t now_ms);
+/* `own` has this node's values.  Free *out also after a failure, which is WKIM_ENOMEM. */
+int wk_exchange_start(struct wk_exchange **out, wkim_node *n, const uint64_t own[WK_SHARED_KEYS],
+                      wk_exchange_tick_fn tick, void *user);
+void wk_exchange_free(struct wk_exchange *x);
+
+/* Changes one of this node's values.  The members hear of it at the next tick. */
+void wk_exchange_set(struct wk_exchange *x, enum wk_shared key, uint64_t value);
+
+/* Calls `each` for this node, and for every member that stores data and whose values are known.
+ * Returns a member whose values are unknown or may be outdated, or 0 if there is none.  That is
+ * this node while it is no member.  `each` must not call the exchange. */
+typedef void wk_exchange_values_fn(void *user, uint16_t node,
+                                   const uint64_t values[WK_SHARED_KEYS]);
+uint16_t wk_exchange_collect(struct wk_exchange *x, const struct wk_members *m, uint64_t now_ms,
+                             wk_exchange_values_fn each, void *user);
+#endif

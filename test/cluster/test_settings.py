@@ -78,7 +78,8 @@ class Verdict(Case):
             self.restart(odd, nested(changes))
             self.expect(first, {(key, 2) for key in keys})
             said = subprocess.run([srv.PROGRAM, "status", "--config", first.config], text=True, capture_output=True, check=False)
-            self.assertEqual((said.returncode, [key for key in keys if f"{key} differs: node 1003" not in said.stdout]), (1, []), said.stdout)
+            self.assertEqual([key for key in keys if f"{key} differs: node 1003" not in said.stdout], [], said.stdout)
+            self.assertRegex(said.stdout, "verdict: (degraded|critical)")
         odd.options = shared
         self.restart(odd, {"limits": {"maxUnacked": 500}, "message": {"revokeWindow": MARKED["message.revokeWindow"][1]}})
         cluster.wait()

@@ -57,6 +57,14 @@ back_end_sends() { # NUMBER
         -d '{"from_uid": "shop", "channel_id": "orders", "channel_type": 2, "payload": "aGk="}'
 }
 
+# The back-end knows only the name. Once the cluster has noticed a loss, no call fails.
+back_end_goes_on() {
+    local send=(curl -fsS https://chat.example.com/api/message/send -H "token: $(cat /mnt/page/manager.token)"
+        -d '{"from_uid": "shop", "channel_id": "orders", "channel_type": 2, "payload": "aGk="}')
+    until "${send[@]}"; do sleep 0.5; done
+    for _ in 1 2 3 4 5 6; do "${send[@]}"; done
+}
+
 await_status_healthy() { until wkim-server status -c "$(config_file)"; do sleep 0.5; done; }
 
 count_backups() { find /srv/backups/wkim -maxdepth 1 -name 'auto-*' | wc -l; }

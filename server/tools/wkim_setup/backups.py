@@ -3,12 +3,10 @@
   wkim/auto-TIME          the backups of wkim-backup, which belong to the node's user
   wkim-settings.tar.gz    the settings and secrets, which only root reads. Each backup saves them first
   wkim-restores.json      how far restores have moved the sequence numbers; see restore.py
+  wkim-keep               how many backups stay, so that no machine prunes what another would keep
 
 In a cluster, every machine that has the volume has the timer. They take turns under a lock, and the first makes the backup.
-
-  wkim-settings-ADDRESS.tar.gz   the settings as that machine has them, for the sake of its other sites
-  wkim-keep                      how many backups stay, so that no machine prunes what another would keep
-  .wkim-*.lock                   the locks
+Each also saves its settings as wkim-settings-ADDRESS.tar.gz, because the other sites of its Caddy are its own.
 """
 
 from __future__ import annotations
@@ -39,6 +37,7 @@ After={mounts}
 
 [Service]
 Environment=BACKUP_DIR={volume}/wkim
+EnvironmentFile=-{keep}
 # With the plus sign it runs as root, which can read all secrets.
 ExecStartPre=+{prefix}/bin/wkim-setup save-settings
 """
@@ -46,8 +45,7 @@ DROP_IN_PATH = LOCAL_UNITS / "wkim-backup.service.d/wkim-setup.conf"
 
 AGREED_KEEP, OFFERED_KEEP = Path("/run/wkim-backup-keep.env"), STATE_DIR / "keep"
 NIGHTLY_PATH, TIMER_PATH = LOCAL_UNITS / "wkim-nightly.service", LOCAL_UNITS / "wkim-backup.timer.d/wkim-setup.conf"
-CLUSTER_DROP_IN = f"""EnvironmentFile=-{AGREED_KEEP}
-# {NIGHTLY_PATH.name} repeats a failed backup, unless another machine has made it by then.
+CLUSTER_DROP_IN = f"""# {NIGHTLY_PATH.name} repeats a failed backup, unless another machine has made it by then.
 Restart=no
 """
 NIGHTLY = """[Unit]
@@ -141,15 +139,13 @@ def save_settings(layout: Layout, state: State) -> None:
     # Another machine may have another kind of installation, so it makes its own units.
     for path in (*(LOCAL_UNITS / name for name in layout.units), node.RESTORE_GATE, NIGHTLY_PATH, TIMER_PATH):
         saved.files.pop(path, None)
-    if not state.nodes:
-        saved.write(volume / SETTINGS, layout)
-        return
     with locked(volume, "settings", SAVE_SECONDS):
         agree_on_keep(volume)
-        saved.write(machine_settings(volume, state.address), layout)
         saved.write(volume / SETTINGS, layout)
-        for path in set(volume.glob(machine_settings(volume, "*").name)) - {machine_settings(volume, host) for host in state.nodes}:
-            path.unlink()
+        if state.nodes:
+            saved.write(machine_settings(volume, state.address), layout)
+            for path in set(volume.glob(machine_settings(volume, "*").name)) - {machine_settings(volume, host) for host in state.nodes}:
+                path.unlink()
 
 
 def report_failure(layout: Layout, reason: str) -> None:
@@ -209,7 +205,7 @@ def plan_timer(plan: Plan, volume: Path) -> None:
     if plan.state.nodes:
         units = {DROP_IN_PATH: DROP_IN + CLUSTER_DROP_IN, NIGHTLY_PATH: NIGHTLY, TIMER_PATH: f"[Timer]\nUnit={NIGHTLY_PATH.name}\n"}
     for path, text in units.items():
-        plan.file(path, File(text.format(mounts=mounts, volume=volume, prefix=plan.layout.prefix).encode(), 0o644))
+        plan.file(path, File(text.format(mounts=mounts, volume=volume, keep=AGREED_KEEP, prefix=plan.layout.prefix).encode(), 0o644))
     plan.service("wkim-backup.timer")
 
 
@@ -234,7 +230,7 @@ def plan_backups(plan: Plan, config: Config, begins: bool) -> None:
 
     # A restore makes one backup however often it is repeated, because each would prune an older one.
     names = [backup.name for backup in complete_backups(volume)]
-    if plan.state.restore and not plan.state.nodes:
+    if plan.state.restore:
         plan.state.restore.setdefault("newest", names[-1:])
     needs_backup = not names or plan.state.restore.get("newest") == names[-1:]
     if names and not plan.state.restore and not plan.state.nodes and not checks.has_entries(config.data_dir):

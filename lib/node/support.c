@@ -1,7 +1,7 @@
 #include "node/support.h"
 
 #include "control/control.h"
-#include "im/history/history.h"
+#include "im/erasure/erasure.h"
 #include "im/refusal.h"
 #include "im/relation.h"
 #include "node/node.h"

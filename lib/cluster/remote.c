@@ -28,7 +28,7 @@ static void remote_announce_ride(const struct wk_remote_call *r, struct wk_shard
 {
     struct wk_wire *w = r->call->cluster->wire;
 
-    wk_buf_u64(wk_wire_begin(w, s, r->node, class, WK_WIRE_RIDES, r->call->slot), r->number);
+    wk_buf_u64(wk_wire_begin(w, s, r->node, class, WK_WIRE_SHARES_SYNC, r->call->slot), r->number);
     wk_wire_end(w, s);
 }
 
@@ -40,7 +40,7 @@ static void remote_write(const struct wk_remote_call *r, uint64_t term)
     const enum wk_link_class class = wk_remote_class(term);
 
     if (c->memory) {
-        wk_buf_u64(wk_wire_begin(w, s, r->node, class, WK_WIRE_CAN_WAIT, c->slot), r->number);
+        wk_buf_u64(wk_wire_begin(w, s, r->node, class, WK_WIRE_REFUSABLE, c->slot), r->number);
         wk_wire_end(w, s);
     }
     if (c->rides)

@@ -26,8 +26,8 @@ struct wk_served {
 /* Per shard. */
 struct wk_serve {
     size_t bytes[WK_NODES_MAX]; /* of requests under way, by the node that asks */
-    uint64_t can_wait[WK_NODES_MAX]; /* the number of its next call, if that caller can wait */
-    uint64_t rides[WK_NODES_MAX];    /* the same, if its command can */
+    uint64_t refusable[WK_NODES_MAX]; /* the number of its next call, if it is refusable */
+    uint64_t rides[WK_NODES_MAX];     /* the same, if its command can wait to share a sync */
 };
 
 /* ---- answers --------------------------------------------------------------------------------- */
@@ -193,7 +193,7 @@ static void serve_take(struct wk_cluster *cl, uint32_t slot, uint16_t node, wkim
 {
     struct wk_slot *s = wk_slot_at(cl, slot);
     size_t *under_way = &cl->serve[s->shard->index].bytes[node];
-    uint64_t *announced = &cl->serve[s->shard->index].can_wait[node];
+    uint64_t *announced = &cl->serve[s->shard->index].refusable[node];
     uint64_t *rider = &cl->serve[s->shard->index].rides[node];
     struct wk_cursor cur = wk_cursor(bytes);
     const uint64_t witness = witnessed ? wk_cursor_u64(&cur) : 0;
@@ -202,7 +202,7 @@ static void serve_take(struct wk_cluster *cl, uint32_t slot, uint16_t node, wkim
     const uint64_t waiting = wk_cursor_u64(&cur);
     const uint16_t op = wk_cursor_u16(&cur);
     const wkim_slice in = wk_cursor_rest(&cur);
-    const bool can_wait = number && *announced == number;
+    const bool refusable = number && *announced == number;
     const bool rides = number && *rider == number;
 
     *announced = *rider = 0;
@@ -222,7 +222,7 @@ static void serve_take(struct wk_cluster *cl, uint32_t slot, uint16_t node, wkim
     sv->bytes = (uint32_t)in.n + CALL_BYTES;
     atomic_init(&sv->waiting, waiting);
     sv->call.waiting = &sv->waiting;
-    sv->call.memory = can_wait ? cl->opt.read_memory : NULL;
+    sv->call.memory = refusable ? cl->opt.read_memory : NULL;
     sv->call.rides = rides;
     sv->call.node = node;
     sv->call.witness = witness;
@@ -240,11 +240,12 @@ static void serve_on_read(struct wk_cluster *cl, uint32_t slot, uint16_t node, w
     serve_take(cl, slot, node, bytes, true);
 }
 
-static void serve_on_can_wait(struct wk_cluster *cl, uint32_t slot, uint16_t node, wkim_slice bytes)
+static void serve_on_refusable(struct wk_cluster *cl, uint32_t slot, uint16_t node,
+                               wkim_slice bytes)
 {
     struct wk_cursor cur = wk_cursor(bytes);
 
-    cl->serve[wk_slot_at(cl, slot)->shard->index].can_wait[node] = wk_cursor_u64(&cur);
+    cl->serve[wk_slot_at(cl, slot)->shard->index].refusable[node] = wk_cursor_u64(&cur);
 }
 
 static void serve_on_rides(struct wk_cluster *cl, uint32_t slot, uint16_t node, wkim_slice bytes)
@@ -261,8 +262,8 @@ int wk_serve_new(struct wk_cluster *c)
     c->serve = wk_calloc(c->opt.n_shards, sizeof(*c->serve));
     wk_wire_take(c->wire, WK_WIRE_CALL, serve_on_call);
     wk_wire_take(c->wire, WK_WIRE_READ, serve_on_read);
-    wk_wire_take(c->wire, WK_WIRE_CAN_WAIT, serve_on_can_wait);
-    wk_wire_take(c->wire, WK_WIRE_RIDES, serve_on_rides);
+    wk_wire_take(c->wire, WK_WIRE_REFUSABLE, serve_on_refusable);
+    wk_wire_take(c->wire, WK_WIRE_SHARES_SYNC, serve_on_rides);
     wk_confirm_listen(c);
     return c->serve ? WKIM_OK : WKIM_ENOMEM;
 }

@@ -35,8 +35,9 @@ enum wk_wire_kind {
     WK_WIRE_CONFIRM = 25, /* u64 term, u64 round: does the receiver follow the sender? */
     WK_WIRE_FOLLOWS = 26, /* the same, u64 member: it does */
     WK_WIRE_STANDING = 27, /* of the sender's replicas (standing.c) */
-    WK_WIRE_CAN_WAIT = 28, /* u64 number of the next call (wk_call.memory); likewise ignored */
-    WK_WIRE_RIDES = 29,    /* u64 number of the next call (wk_call.rides); likewise ignored */
+    /* Each of these has the u64 number of the next call, and sets one of its members: */
+    WK_WIRE_REFUSABLE = 28,   /* wk_call.memory: an answer that does not fit may be refused */
+    WK_WIRE_SHARES_SYNC = 29, /* wk_call.rides, which is the public can_wait */
     WK_WIRE_KINDS
 };
 

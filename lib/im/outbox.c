@@ -9,6 +9,7 @@
  * Effects that are only repeated have no row.  Their position is the end of the last applied entry,
  * so a target that has had a later effect leaves them out. */
 #include "im/outbox.h"
+#include "im/effect_requests.h"
 #include "store/txn.h"
 
 #define RETRY_MS 500
@@ -483,11 +484,11 @@ static void outbox_send(struct queue *q)
         const struct part *p = outbox_part_at(n);
         if (last && last->run == p->run && last->window != p->window)
             break;
-        wk_buf_u64(&b, outbox_position(p->run->id));
-        wk_buf_u32(&b, p->number);
-        wk_buf_u64(&b, p->run->now_ms);
-        wk_buf_u16(&b, p->run->op);
-        wk_buf_str(&b, wk_buf_slice(&p->request));
+        im_effect_part_encode(&b, &(struct im_effect_part){ .position = outbox_position(p->run->id),
+                                                            .part = p->number,
+                                                            .now_ms = p->run->now_ms,
+                                                            .op = p->run->op,
+                                                            .request = wk_buf_slice(&p->request) });
         frees &= p->run->op != IM_CONV_ENSURE;
         q->sent++;
         last = p;

@@ -14,6 +14,7 @@
 #include "cluster/lossy.h"
 #include "cluster/scatter.h"
 #include "im/channel/summary.h"
+#include "im/effect_requests.h"
 #include "im/outbox.h"
 
 #define STEP_CHANNELS 64
@@ -26,7 +27,9 @@
 /* ---- whether a pass is due ------------------------------------------------------------------- */
 
 /* A slot stores the highest position of each source of effects (conversation/effects.c).  These
- * sources are no slots and send no effects, so each is a stored number that only grows. */
+ * sources are no slots and send no effects, so each is a stored number that only grows.  Releases
+ * have stored them in this way.  Only heal_get_mark and heal_encode_raise know it, and a new number
+ * belongs in a table of its own. */
 enum source {
     SOURCE_TOLD = 0x10000, /* The latest time of a repair that any slot has told this one. */
     SOURCE_HEALED          /* The generation of the last complete pass. */
@@ -47,13 +50,13 @@ static int heal_get_mark(struct wk_store *store, uint32_t slot, enum source sour
 {
     const uint32_t key = htobe32(source);
     struct wk_buf row = WK_BUF_INIT;
-    const int rc = wk_row_get(store, slot, IM_TABLE_EFFECTS, wk_slice(&key, sizeof(key)), &row);
-    struct wk_cursor c = wk_cursor(wk_buf_slice(&row));
+    struct im_effect_mark mark = { 0 };
+    int rc = wk_row_get(store, slot, IM_TABLE_EFFECTS, wk_slice(&key, sizeof(key)), &row);
 
-    *out = wk_cursor_u64(&c);
+    if (rc == WKIM_OK && im_effect_mark_decode(&mark, wk_buf_slice(&row)) != WKIM_OK)
+        rc = WKIM_ECORRUPT;
+    *out = mark.position;
     wk_buf_fini(&row);
-    if (rc == WKIM_OK && c.bad)
-        return WKIM_ECORRUPT;
     return rc == WKIM_ENOTFOUND ? WKIM_OK : rc;
 }
 
@@ -84,11 +87,7 @@ void im_heal_prefetch(struct wk_store *store, uint32_t slot)
 static void heal_encode_raise(struct wk_buf *out, enum source source, uint64_t to)
 {
     wk_buf_u32(out, source);
-    wk_buf_u64(out, to);
-    wk_buf_u32(out, 0);
-    wk_buf_u64(out, 0);
-    wk_buf_u16(out, 0);
-    wk_buf_str(out, WK_LIT(""));
+    im_effect_part_encode(out, &(struct im_effect_part){ .position = to, .request = WK_LIT("") });
 }
 
 int im_heal_note_loss(struct wk_store *store, struct wk_txn *txn, uint32_t slot, uint64_t now_ms)
@@ -248,6 +247,14 @@ static bool heal_is_chat(const struct wk_channel_key *key)
 
 /* ---- a pass ---------------------------------------------------------------------------------- */
 
+/* A pass that tells of a loss ends with that, and the pass that replaces it scans. */
+enum phase {
+    PHASE_TELL_OTHERS, /* The other slots do not know of this one's loss yet. */
+    PHASE_TELL_SELF,   /* They do, and this slot records it. */
+    PHASE_SCAN,
+    PHASE_LAST_CHANNELS /* `scan` has been given the last channel. */
+};
+
 struct im_heal {
     struct im_slot *is; /* NULL: it was stopped, and only waits for its call. */
     struct wk_timer timer;
@@ -256,13 +263,19 @@ struct im_heal {
     struct wk_buf asked; /* (key)* of channels with new messages, until they become `urgent` */
     uint64_t scan_at_ms;
     struct marks marks;
-    bool has_told;      /* The other slots know of this one's loss. */
-    bool has_failed;    /* The last step has, and that was logged. */
-    bool has_scanned;   /* `scan` has had the last channel. */
-    bool hurries;       /* The present step takes from `urgent`. */
+    enum phase phase;
+    int last_code;      /* Only the first of several failed steps is logged. */
     struct wk_buf last; /* The key of the last channel that `scan` was given. */
     struct todo scan, urgent;
+    struct todo *todo; /* The one of these two that the latest step takes from. */
 };
+
+static void heal_advance(struct im_heal *h, enum phase to)
+{
+    WK_ASSERT((h->phase == PHASE_TELL_OTHERS && to == PHASE_TELL_SELF) ||
+              (h->phase == PHASE_SCAN && to == PHASE_LAST_CHANNELS));
+    h->phase = to;
+}
 
 static void heal_free(struct im_heal *h)
 {
@@ -343,13 +356,9 @@ static int heal_list_channels(const struct im_slot *is, struct im_heal *h)
     wk_buf_fini(&h->last);
     h->scan.keys = l.keys;
     h->last = l.last;
-    h->has_scanned = !l.last.n;
+    if (!l.last.n)
+        heal_advance(h, PHASE_LAST_CHANNELS);
     return WKIM_OK;
-}
-
-static struct todo *heal_todo_of(struct im_heal *h)
-{
-    return h->hurries ? &h->urgent : &h->scan;
 }
 
 /* The reader only brings the rows into the cache, for members may change before it is back. */
@@ -357,10 +366,11 @@ static void heal_read(struct im_slot *is, struct wk_call *c)
 {
     struct im_heal *h = c->mark;
     struct page p = { .is = is };
+    const bool needs_channels = !h->todo->keys.n && h->phase == PHASE_SCAN;
 
-    c->code = heal_todo_of(h)->keys.n ? WKIM_OK : heal_list_channels(is, h);
+    c->code = needs_channels ? heal_list_channels(is, h) : WKIM_OK;
     if (c->code == WKIM_OK)
-        c->code = heal_fill_page(&p, heal_todo_of(h));
+        c->code = heal_fill_page(&p, h->todo);
     heal_page_fini(&p);
 }
 
@@ -368,12 +378,12 @@ static int heal_send_page(struct im_heal *h)
 {
     const struct wk_shard *s = wk_slot_shard(h->is->slot);
     struct im_shard *shared = im_shard_of(h->is);
-    struct todo *todo = heal_todo_of(h);
+    struct todo *todo = h->todo;
     struct page p = { .is = h->is, .now_ms = s->wall_ms };
     const uint64_t loss_ms = MIN(MAX(h->marks.epoch, h->marks.told), s->wall_ms);
     int rc = heal_fill_page(&p, todo);
 
-    if (rc == WKIM_OK && !h->hurries) {
+    if (rc == WKIM_OK && todo == &h->scan) {
         shared->heal_at_ms = MAX(shared->heal_at_ms, s->now_ms) + p.rows / ROWS_PER_MS;
         h->scan_at_ms = shared->heal_at_ms;
     }
@@ -397,10 +407,10 @@ static void heal_has_read(struct im_slot *is, struct wk_call *c)
         c->code = heal_send_page(h);
     const bool fails = c->code != WKIM_OK && c->code != WKIM_ESTOPPED && h->is;
 
-    if (fails && !h->has_failed)
+    if (fails && h->last_code == WKIM_OK)
         wk_log(is->im->opt.log, WK_LOG_WARN, "im", "lists_postponed", "slot=%u code=%s",
                wk_slot_id(is->slot), wkim_err_name(c->code));
-    h->has_failed = fails;
+    h->last_code = fails ? c->code : WKIM_OK;
     wk_call_finish(c);
 }
 
@@ -450,21 +460,17 @@ static void heal_told(struct wk_scatter *others)
     const int code = wk_scatter_code(others);
 
     wk_scatter_free(others);
-    h->has_told = code == WKIM_OK;
+    if (code == WKIM_OK)
+        heal_advance(h, PHASE_TELL_SELF);
     heal_end_step(h, code);
 }
 
-/* The slot tells itself last, which records that all others know. */
-static void heal_tell(struct im_heal *h)
+static void heal_tell_others(struct im_heal *h)
 {
     struct wk_slot *slot = h->is->slot;
     struct wk_cluster *cluster = wk_slot_cluster(slot);
     struct wk_scatter *others;
 
-    if (h->has_told) {
-        heal_raise(h, SOURCE_TOLD, h->marks.lost);
-        return;
-    }
     if (wk_scatter_new(&others, cluster, wk_slot_shard(slot)) != WKIM_OK) {
         heal_pause(h);
         return;
@@ -489,14 +495,18 @@ static void heal_next(struct wk_timer *t)
         h->urgent.keys = h->asked;
         h->asked = (struct wk_buf)WK_BUF_INIT;
     }
-    if (h->marks.lost > h->marks.told) {
-        heal_tell(h);
+    if (h->phase == PHASE_TELL_OTHERS) {
+        heal_tell_others(h);
+    } else if (h->phase == PHASE_TELL_SELF) {
+        heal_raise(h, SOURCE_TOLD, h->marks.lost);
     } else if (im_outbox_is_repeating(h->is)) {
         heal_pause(h);
-    } else if (h->has_scanned && !h->scan.keys.n) {
+    } else if (h->phase == PHASE_LAST_CHANNELS && !h->scan.keys.n) {
         heal_raise(h, SOURCE_HEALED, heal_generation(&h->marks));
     } else if (h->urgent.keys.n || scan_is_due) {
-        h->hurries = h->urgent.keys.n && !(h->hurries && scan_is_due);
+        const bool scan_has_turn = h->todo == &h->urgent && scan_is_due;
+
+        h->todo = h->urgent.keys.n && !scan_has_turn ? &h->urgent : &h->scan;
         heal_call(h, IM_HEAL, &(struct wk_buf)WK_BUF_INIT);
     } else {
         heal_resume_at(h, h->scan_at_ms);
@@ -546,8 +556,11 @@ void im_heal_start(struct im_slot *is)
         heal_log_stall(is, rc == WKIM_OK ? WKIM_ENOMEM : rc);
         return;
     }
-    *is->heal =
-        (struct im_heal){ .is = is, .timer.fire = heal_next, .pause_ms = PAUSE_MIN_MS, .marks = m };
+    *is->heal = (struct im_heal){ .is = is,
+                                  .timer.fire = heal_next,
+                                  .pause_ms = PAUSE_MIN_MS,
+                                  .marks = m,
+                                  .phase = m.lost > m.told ? PHASE_TELL_OTHERS : PHASE_SCAN };
     heal_resume_at(is->heal, wk_slot_shard(is->slot)->now_ms);
 }
 

@@ -5,30 +5,16 @@
  * row also has the newest time of all effects so far: one with a newer time is none of them, and
  * counting goes on from its position.  No wrong clock lets an effect count twice. */
 #include "im/conversation/conversation.h"
+#include "im/effect_requests.h"
 #include "im/push_store.h"
 
-struct mark {
-    uint64_t position;
-    uint32_t part;
-    uint64_t ms;
-};
-
-static struct mark effects_next_mark(struct wk_cursor *c)
+static bool effects_is_new(const struct im_effect_part *m, const struct im_effect_mark *last)
 {
-    struct mark m = { .position = wk_cursor_u64(c) };
-
-    m.part = wk_cursor_u32(c);
-    m.ms = wk_cursor_u64(c);
-    return m;
-}
-
-static bool effects_is_new(const struct mark *m, const struct mark *last)
-{
-    return m->ms > last->ms || m->position > last->position ||
+    return m->now_ms > last->newest_ms || m->position > last->position ||
            (m->position == last->position && m->part > last->part);
 }
 
-static int effects_get_mark(struct im_slot *is, wkim_slice source, struct mark *out)
+static int effects_get_mark(struct im_slot *is, wkim_slice source, struct im_effect_mark *out)
 {
     struct wk_buf stored = WK_BUF_INIT;
     wkim_slice row = wk_slice(NULL, 0);
@@ -39,23 +25,18 @@ static int effects_get_mark(struct im_slot *is, wkim_slice source, struct mark *
                         &stored);
         row = wk_buf_slice(&stored);
     }
-    if (rc == WKIM_OK) {
-        struct wk_cursor c = wk_cursor(row);
-        *out = effects_next_mark(&c);
-        rc = c.bad ? WKIM_ECORRUPT : WKIM_OK;
-    }
+    if (rc == WKIM_OK && im_effect_mark_decode(out, row) != WKIM_OK)
+        rc = WKIM_ECORRUPT;
     wk_buf_fini(&stored);
     return rc == WKIM_ENOTFOUND ? WKIM_OK : rc;
 }
 
 static int effects_put_mark(struct im_slot *is, struct wk_txn *txn, wkim_slice source,
-                            const struct mark *m)
+                            const struct im_effect_mark *m)
 {
     struct wk_buf row = WK_BUF_INIT;
 
-    wk_buf_u64(&row, m->position);
-    wk_buf_u32(&row, m->part);
-    wk_buf_u64(&row, m->ms);
+    im_effect_mark_encode(&row, m);
     const int rc =
         row.oom ? WKIM_ENOMEM : im_round_put(is, IM_ROUND_EFFECTS, source, wk_buf_slice(&row));
     if (rc == WKIM_OK)
@@ -68,18 +49,19 @@ int im_effects_apply(struct im_slot *is, struct wk_txn *txn, const struct im_com
 {
     struct wk_cursor c = wk_cursor(cmd->in);
     const wkim_slice source = wk_cursor_bytes(&c, sizeof(uint32_t));
-    struct mark last = { 0 };
+    struct im_effect_mark last = { 0 };
+    struct im_effect_part m;
     struct im_push_store registry = { .is = is, .txn = txn };
     bool moved = false;
     int rc = c.bad ? WKIM_OK : effects_get_mark(is, source, &last);
 
-    while (rc == WKIM_OK && wk_cursor_left(&c) && !c.bad) {
-        const struct mark m = effects_next_mark(&c);
-        struct im_command part = { .id = cmd->id, .op = wk_cursor_u16(&c) };
-        part.in = wk_cursor_str(&c);
-        if (c.bad || !effects_is_new(&m, &last))
+    while (rc == WKIM_OK && im_effect_part_next(&m, &c)) {
+        const struct im_command part = { .id = cmd->id, .op = m.op, .in = m.request };
+        if (!effects_is_new(&m, &last))
             continue;
-        last = (struct mark){ m.position, m.part, m.ms > last.ms ? m.ms : last.ms };
+        last.position = m.position;
+        last.part = m.part;
+        last.newest_ms = m.now_ms > last.newest_ms ? m.now_ms : last.newest_ms;
         moved = true;
         if (part.op == IM_CONV_ENSURE)
             rc = im_conv_ensure_apply(is, txn, &part);

@@ -12,6 +12,7 @@
 #include "im/channel/file_links.h"
 #include "im/channel/pins.h"
 #include "im/conversation/index.h"
+#include "im/effect_requests.h"
 #include "im/erasure_row.h"
 #include "im/event/lane.h"
 #include "im/feed/feed.h"
@@ -375,7 +376,7 @@ static void form_read(enum im_table table, wkim_slice key, struct wk_cursor *c)
     case IM_TABLE_FORGOTTEN: form_skip(c, U64); break;
     case IM_TABLE_RECEIPT:
     case IM_TABLE_MENTION: form_skip(c, 2 * U64); break;
-    case IM_TABLE_EFFECTS: form_skip(c, U64 + U32 + U64); break;
+    case IM_TABLE_EFFECTS: (void)im_effect_mark_take(&(struct im_effect_mark){ 0 }, c); break;
     case IM_TABLE_ERASE: form_skip(c, form_has_more(c) ? U64 : 0); break; /* empty before level 3 */
     case IM_TABLE_MSGNO: form_skip_items(c, U32); break;
     case IM_TABLE_CONV_EXTRA: /* These two belong to their callers, so any bytes are valid. */

@@ -2,12 +2,16 @@
 # The fixtures of setup-cluster.md and setup-loss.md. Machine 9 stands for the internet: it has Pebble, which is Let's
 # Encrypt's own test authority, the receiver of the alerts, the browser and the back-end.
 
-# Gives the name a record for each of these machines. Pebble puts its challenges to the first.
+# Gives the name a DNS record for each of these machines. From /etc/hosts, Chromium would take only one address.
 point_name_at() { # NUMBER...
-    local others
-    others=$(grep -v chat.example.com /etc/hosts)
-    { echo "$others"; printf '10.0.0.%s chat.example.com\n' "$@"; } >/etc/hosts
-    echo 'multi on' >/etc/host.conf
+    sed -i /chat.example.com/d /etc/hosts
+    rm -f /etc/resolv.conf
+    echo 'nameserver 127.0.0.1' >/etc/resolv.conf
+    systemd-run -u dns pebble-challtestsrv -dns01 127.0.0.1:53 -management 127.0.0.1:8055 -http01= -https01= -tlsalpn01= -defaultIPv4= -defaultIPv6=
+    local records
+    records=$(jq -nc '{host: "chat.example.com", addresses: $ARGS.positional}' --args "${@/#/10.0.0.}")
+    until curl -fsS 127.0.0.1:8055/add-a -d "$records"; do sleep 0.2; done
+    [ "$(getent ahostsv4 chat.example.com | grep -c STREAM)" = $# ]
 }
 
 start_internet() {

@@ -21,7 +21,8 @@ from wkim_setup.layout import Layout
 from wkim_setup.plan import Plan
 from wkim_setup.state import State
 
-COMMANDS = {"restore": restore.plan_restore, "grow": cluster.plan_grow, "join": cluster.plan_join}
+COMMANDS = {"": server.plan_setup, "rotate-key": server.plan_change, "retire": server.plan_change,
+            "restore": restore.plan_restore, "grow": cluster.plan_grow, "join": cluster.plan_join}
 
 
 def carry_out(args: argparse.Namespace) -> None:
@@ -43,7 +44,9 @@ def carry_out(args: argparse.Namespace) -> None:
         raise system.Failure("this machine has a rehearsal, which never serves users. Use a new machine for that")
     if plan.state.restore and args.command != "restore":
         raise system.Failure("a restore has not ended. Repeat `wkim-setup restore`")
-    COMMANDS.get(args.command, server.plan_setup)(plan, args)
+    COMMANDS[args.command](plan, args)
+    if plan.state.nodes and args.command in ("", "rotate-key", "retire"):
+        cluster.plan_join_file(plan)
     plan.show()
     if args.dry_run:
         print("Nothing was changed: this was a dry run.")

@@ -342,3 +342,5 @@ next_seq() {
 
 # shellcheck source=test/guides/cluster.sh
 . "${BASH_SOURCE[0]%/*}/cluster.sh"
+# shellcheck source=test/guides/changes.sh
+. "${BASH_SOURCE[0]%/*}/changes.sh"

@@ -10,10 +10,13 @@ from pathlib import Path
 from urllib.parse import urlsplit
 
 USAGE = """%(prog)s NAME --origin URL --backups DIR [--alerts FILE] [--backend ADDRESS] [--no-proxy]
+       %(prog)s rotate-key
+       %(prog)s retire old-key|NAME|URL...
        %(prog)s restore DIR [--alone] [--rehearsal]
        %(prog)s grow ADDRESS... [--files DIR]
-       %(prog)s join FILE
+       %(prog)s join FILE [--replace]
        %(prog)s save-settings"""
+OLD_KEY = "old-key"
 LABEL = r"[a-z0-9]([a-z0-9-]{0,61}[a-z0-9])?"
 
 
@@ -30,6 +33,12 @@ def origin(text: str) -> str:
     if not re.fullmatch(r"[a-z][a-z0-9+.-]*://([a-z0-9_.-]+|\[[0-9a-f:]+\])(:[0-9]{1,5})?", url):
         raise argparse.ArgumentTypeError(f"{text!r} is no origin such as https://app.example.com, which has no path")
     return url.removesuffix({"https": ":443", "http": ":80"}.get(urlsplit(url).scheme, ""))
+
+
+def retired(text: str) -> str:
+    if text == OLD_KEY:
+        return text
+    return origin(text) if "://" in text else dns_name(text)
 
 
 def folder(text: str) -> Path:
@@ -58,7 +67,7 @@ def network(text: str) -> str:
 
 def parse(words: list[str], description: str) -> argparse.Namespace:
     first = next((word for word in words if word != "--dry-run"), "")
-    command = first if first in ("restore", "grow", "join", "save-settings", "nightly") else ""
+    command = first if first in ("rotate-key", "retire", "restore", "grow", "join", "save-settings", "nightly") else ""
     if command:
         words.remove(command)
         parser = argparse.ArgumentParser(prog=f"wkim-setup {command}")
@@ -74,7 +83,12 @@ def parse(words: list[str], description: str) -> argparse.Namespace:
     if command == "nightly":
         parser.description = "Makes the night's backup, unless another machine of the cluster has. The timer runs this."
         return parser.parse_args(words)
-    if command == "restore":
+    if command == "rotate-key":
+        parser.description = f"Replaces app.key. The old key stays valid until `wkim-setup retire {OLD_KEY}`."
+    elif command == "retire":
+        add("retired", type=retired, nargs="+", metavar=f"{OLD_KEY}|NAME|URL",
+            help="the key from before `rotate-key`, a former name, or the origin of an app")
+    elif command == "restore":
         add("source", type=folder, metavar="DIR", help="the backup volume, or one backup on it in place of the newest")
         add("--alone", action="store_true", help="the cluster's other nodes are lost too: come back as a single node")
         add("--rehearsal", action="store_true", help="make a private trial copy, which is safe while the server runs elsewhere")
@@ -83,10 +97,11 @@ def parse(words: list[str], description: str) -> argparse.Namespace:
             help="the private addresses of all nodes, with this one; none: only renew the certificates")
         add("--files", type=folder, metavar="DIR", help="a folder that all machines share, for the attachments")
     elif command == "join":
-        add("file", type=Path, metavar="FILE", help="the file that `wkim-setup grow` wrote")
+        add("file", type=Path, metavar="FILE", help="the file that wkim-setup wrote on another machine")
+        add("--replace", action="store_true", help="give up a change of this machine that the file lacks")
     else:
         add("name", type=dns_name, nargs="?", metavar="NAME", help="the DNS name that leads to this machine")
-        add("--origin", type=origin, action="append", metavar="URL", help="the origin of your app; may be repeated")
+        add("--origin", type=origin, action="append", metavar="URL", help="add the origin of an app; may be repeated")
         add("--backups", type=folder, metavar="DIR", help="a volume that outlasts this machine")
         add("--alerts", type=Path, metavar="FILE", help="add Prometheus, and Alertmanager with this configuration")
         add("--backend", type=network, action="append", default=[], metavar="ADDRESS",

@@ -20,7 +20,7 @@ import time
 from collections.abc import Iterator
 from pathlib import Path
 
-from . import bundle, checks, node, proxy, system
+from . import bundle, changes, checks, node, proxy, system
 from .bundle import Bundle, File
 from .config import Config
 from .layout import LOCAL_UNITS, STATE_DIR, Layout
@@ -141,7 +141,10 @@ def save_settings(layout: Layout, state: State) -> None:
         saved.files.pop(path, None)
     with locked(volume, "settings", SAVE_SECONDS):
         agree_on_keep(volume)
-        saved.write(volume / SETTINGS, layout)
+        # A machine that has missed a change must not replace the settings that have it.
+        common = volume / SETTINGS
+        if not (state.nodes and common.exists() and changes.is_behind(state, bundle.read(common, layout).state)):
+            saved.write(common, layout)
         if state.nodes:
             saved.write(machine_settings(volume, state.address), layout)
             for path in set(volume.glob(machine_settings(volume, "*").name)) - {machine_settings(volume, host) for host in state.nodes}:

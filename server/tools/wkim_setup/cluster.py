@@ -8,7 +8,7 @@ import secrets
 import shutil
 from pathlib import Path
 
-from . import alerts, bundle, certificates, checks, node, probe, server, system
+from . import alerts, bundle, certificates, changes, checks, node, probe, server, system
 from .bundle import Bundle, File
 from .config import CLIENT_API_PORT, Config
 from .layout import STATE_DIR
@@ -181,10 +181,10 @@ def plan_join(plan: Plan, args: argparse.Namespace) -> None:
     state = plan.state = brought.state.for_another_machine()
     state.address, state.written, state.stale = own[0], before.written, before.stale
     if not is_new:
-        state.keys = before.keys
         if (before.server, before.join_token, before.nodes.get(own[0])) != (state.server, state.join_token, state.nodes[own[0]]):
             raise Failure(f"this machine has a node of another cluster. To give it up, run `systemctl stop wkim`, and move "
                           f"{layout.config_dir} and {Config(layout, layout.config.read_bytes()).root_dir} aside")
+        changes.follow(plan, before, args.replace)
     plan_certificate(plan, brought.files.pop(layout.authority).content, brought.extras[own[0]])
     config = server.plan_machine(plan)
     check_shared_folder(config)

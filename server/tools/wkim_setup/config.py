@@ -1,29 +1,23 @@
-"""The keys of wk.yaml that wkim-setup sets. It changes their lines alone, so the rest of the file is the operator's.
+"""The keys of wk.yaml that wkim-setup sets. It changes their values alone, so the rest of the file is the operator's.
 
-Only the server reads YAML. The values come from its `check-config -v`, and `check` asks it whether the result of a
-change is valid and means what was intended.
+Only the server reads YAML. Its `describe-config` gives each key's value and place, and shows whether an edit has done
+what was intended and nothing else.
 """
 
 from __future__ import annotations
 
 import json
-import re
 import subprocess
 import tempfile
+from dataclasses import dataclass
 from pathlib import Path
 from typing import Any
 
 from . import system
 from .layout import ROOT_DIR, Layout
-from .state import State
+from .state import LOCAL_API, State
 
 TCP_PORT, WEBSOCKET_PORT, API_PORT, MANAGER_PORT, CLIENT_API_PORT, CLUSTER_PORT = 5100, 5200, 5001, 5300, 5400, 11110
-LOCAL_API = f"127.0.0.1:{API_PORT}"
-ENTRY = re.compile(r"( *)([\w.]+):(?=\s|$)(.*)")
-# A line of `check-config -v` for a key that the file sets, and what it has in place of a secret.
-SHOWN = re.compile(r"([\w.]+): ((?:(?!  # ).)*)(?:  # no effect)?")
-MASK = "******"
-PLAIN_SECRET = re.compile(r"""\s*(?:"([^"\\]*)"|'([^']*)'|([^\s"'*&!>|]\S*))(?:\s+#.*)?\s*""")
 
 
 def wanted_keys(layout: Layout, state: State) -> dict[str, Any]:
@@ -37,7 +31,8 @@ def wanted_keys(layout: Layout, state: State) -> dict[str, Any]:
         "manager.addr": f"{host}:{MANAGER_PORT}",
         "proxyProtocol.trusted": state.hosts,
         "cluster.nodeId": state.nodes.get(host, 1),
-        "clientJwt.keys": [f"app:HS256:{layout.app_key}"],
+        # Both keys have one id, so the back-end's tokens keep their `kid`.
+        "clientJwt.keys": [f"app:HS256:{path}" for path in (layout.app_key, *([layout.old_key] if state.has_old_key else []))],
         "clientJwt.audience": "chat",
         "clientApi.origins": state.origins,
         "external.wssAddr": f"wss://{state.name}/ws",
@@ -61,77 +56,89 @@ def wanted_keys(layout: Layout, state: State) -> dict[str, Any]:
 
 
 def items(value: object) -> list[str]:
-    """A value as a list of words, so that it compares equal however it is written."""
-    return [] if value is None else [word for word in re.findall(r"""[^\s"',\[\]]+""", str(value)) if word != "-"]
+    """A value as a list of texts, which is empty if there is no value."""
+    if isinstance(value, list):
+        return [str(item) for item in value]
+    return [] if value in (None, "") else [str(value)]
+
+
+@dataclass
+class Setting:
+    """A key that the file names. wkim_config_describe in wkim/service.h explains the fields."""
+
+    value: str | list[str] | None
+    type: str
+    equal: bool
+    place: list[list[int]]
 
 
 class Config:
     def __init__(self, layout: Layout, content: bytes) -> None:
         self.layout = layout
-        self.values: dict[str, str] | None = None
+        self.described: dict[str, Setting] | None = None
         try:
-            self.lines = content.decode("utf-8-sig").splitlines()
+            self.text = content.decode("utf-8-sig")
         except UnicodeDecodeError as error:
             raise system.Failure(f"{layout.config} is not UTF-8: {error}") from None
 
     def encode(self) -> bytes:
-        return "".join(line + "\n" for line in self.lines).encode()
+        return self.text.encode()
 
-    def ask_server(self, *options: str) -> subprocess.CompletedProcess[str]:
+    def ask_server(self, *words: str) -> str:
         with tempfile.NamedTemporaryFile(prefix="wkim-setup-", suffix=".yaml") as draft:
             draft.write(self.encode())
             draft.flush()
-            return system.attempt(self.layout.server, "check-config", "-c", draft.name, *options)
+            result = system.attempt(self.layout.server, *words, "-c", draft.name)
+        if result.returncode != 0:
+            cause = result.stdout.replace(draft.name, str(self.layout.config))
+            raise system.Failure(f"the server would refuse {self.layout.config}\n{cause}".rstrip())
+        return result.stdout
 
-    def refusal(self, result: subprocess.CompletedProcess[str]) -> system.Failure:
-        return system.Failure(f"the server would refuse {self.layout.config}\n{result.stdout}".rstrip())
+    @property
+    def settings(self) -> dict[str, Setting]:
+        if self.described is None:
+            self.described = {key: Setting(**fields) for key, fields in json.loads(self.ask_server("describe-config")).items()}
+        return self.described
 
-    def read_values(self) -> dict[str, str]:
-        """The server also shows the values of a file that it refuses, as it does until the files of the keys are written."""
-        result = self.ask_server("-v")
-        shown = (SHOWN.fullmatch(line) for line in result.stdout.split("\n"))
-        values = {row[1]: row[2] for row in shown if row and row[1] not in ("config", "warning", "info")}
-        if result.returncode != 0 and not values:
-            raise self.refusal(self.ask_server())
-        return values
-
-    def find(self, key: str) -> tuple[range, re.Match[str]] | None:
-        """The lines of a key, which may be dotted or stand in sections. The last one wins, as in the server."""
-        sections: list[tuple[int, str]] = []
-        found = None
-        for number, line in enumerate(self.lines):
-            if entry := ENTRY.match(line):
-                depth = len(entry[1])
-                sections = [section for section in sections if section[0] < depth] + [(depth, entry[2])]
-                if ".".join(name for _, name in sections).lower() == key.lower():
-                    end = number + 1
-                    while end < len(self.lines) and re.match(rf" {{{depth}}}( +[^ #]|- )", self.lines[end]):
-                        end += 1
-                    found = range(number, end), entry
-        return found
+    @property
+    def values(self) -> dict[str, str | list[str]]:
+        return {key: setting.value for key, setting in self.settings.items() if setting.value is not None}
 
     def get(self, key: str) -> str:
         """The value that the file gives to a key. A default is not one."""
-        if self.values is None:
-            self.values = self.read_values()
-        value = self.values.get(key, "")
-        return self.secret(key) if value == MASK else value
+        return " ".join(items(self.values.get(key)))
 
-    def secret(self, key: str) -> str:
-        """The server shows no secret, so that has to stand plainly in its own line."""
-        found = self.find(key)
-        plain = found and PLAIN_SECRET.fullmatch("\n".join([found[1][3], *self.lines[found[0].start + 1 : found[0].stop]]))
-        if not plain:
-            raise system.Failure(f"cannot read {key} in {self.layout.config}. Write that key and its value on a line of their own")
-        return "".join(plain.groups(""))
+    def text_with(self, key: str, value: object) -> str:
+        """JSON is valid wherever YAML has a value."""
+        written = ": " + json.dumps(value, ensure_ascii=False)
+        lines = self.text.splitlines(keepends=True)
+        if key not in self.settings:
+            newline = "\r\n" if "\r\n" in self.text else "\n"
+            return "".join([self.text, newline if lines and not lines[-1].endswith("\n") else "", key, written, newline])
+        start, name_end, end = (sum(map(len, lines[:line])) + column for line, column in self.settings[key].place)
+        end = len(self.text[:end].rstrip())  # The place of a folded value includes its line breaks.
+        first_line = self.settings[key].place[0][0]
+        above = "".join(lines[:first_line])
+        rest, _, below = self.text[end:].partition("\n")
+        if end < name_end:  # The place of an alias is that of its anchor.
+            return self.text
+        if value is None and not self.text[len(above) : start].strip() and rest.strip()[:1] in ("", "#"):
+            return above + below
+        return self.text[:name_end] + written + self.text[end:]
 
     def set(self, key: str, value: object) -> None:
         """None removes the key."""
-        place, name = range(len(self.lines), len(self.lines)), key
-        if found := self.find(key):
-            place, name = found[0], found[1][1] + found[1][2]
-        self.lines[place.start : place.stop] = [] if value is None else [f"{name}: {json.dumps(value, ensure_ascii=False)}"]
-        self.values = None
+        if value is None and key not in self.settings:
+            return
+        edited = Config(self.layout, self.text_with(key, value).encode())
+        advice = f"cannot set {key} in {self.layout.config}. Write that key once, on a line of its own and without an anchor or alias"
+        try:
+            others = dict(edited.values)
+        except system.Failure as error:
+            raise system.Failure(f"{advice}\n{error}") from None
+        if items(others.pop(key, None)) != items(value) or others != {name: old for name, old in self.values.items() if name != key}:
+            raise system.Failure(advice)
+        self.text, self.described = edited.text, edited.described
 
     @property
     def root_dir(self) -> Path:
@@ -154,12 +161,3 @@ def from_init(layout: Layout, keys: dict[str, Any]) -> Config:
         options = [word for key, value in keys.items() for word in ("--set", f"{key}={','.join(items(value))}")]
         system.run(layout.server, "init", "--out", folder, *options)
         return Config(layout, Path(folder, "wk.yaml").read_bytes())
-
-
-def check(config: Config, changed: dict[str, Any], strict: bool) -> None:
-    result = config.ask_server(*(["--strict-config"] if strict else []))
-    if result.returncode != 0:
-        raise config.refusal(result)
-    for key, value in changed.items():
-        if items(config.get(key)) != items(value):
-            raise system.Failure(f"cannot set {key} in {config.layout.config}. Write that key on a line of its own")

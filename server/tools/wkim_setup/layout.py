@@ -26,6 +26,7 @@ class Layout:
         self.config = Path(re.findall(r"(?m)^ExecStart=.* --config (\S+)", self.units["wkim.service"])[0])
         self.config_dir = self.config.parent
         self.app_key = self.config_dir / "app.key"
+        self.old_key = self.config_dir / "app.key.old"
         self.authority = self.config_dir / "cluster-authority.pem"
         self.certificate = self.config_dir / "cluster-node.pem"
 

@@ -2,27 +2,31 @@
 
 from __future__ import annotations
 
+import functools
 import grp
+import json
 import os
 import pwd
-import secrets
 import shutil
+import time
 from pathlib import Path
 from typing import Any
 
-from . import checks, config, probe, system
+from . import app_key, changes, checks, config, probe, system
 from .bundle import File
 from .config import Config, items
 from .layout import LOCAL_UNITS, ROOT_DIR
-from .plan import Decision, Phase, Plan, decide
+from .plan import Decision, Phase, Plan, decide, digest
 from .system import USER, Failure
 
 # The same id on all machines lets them share the attachments and the backups.
 USER_ID = 10001
 SERVICE = "wkim.service"
-START_SECONDS = 600
+START_SECONDS, RELOAD_SECONDS = 600, 30
 # While this file exists, the node cannot start without the restored data.
 RESTORE_GATE = LOCAL_UNITS / f"{SERVICE}.d/wkim-restore.conf"
+# A reload applies the first of these keys, and only an empty node reads the second.
+NEED_NO_RESTART = {"clientJwt.keys", "cluster.seed"}
 
 
 def plan_user(plan: Plan) -> None:
@@ -56,10 +60,11 @@ def new_config(plan: Plan, wanted: dict[str, Any]) -> Config:
     layout = plan.layout
     if brought := plan.brought.files.get(layout.config):
         result = Config(layout, brought.content)
+        changes.adapt_copy(plan, result)
     else:
         result = config.from_init(layout, wanted)
         if not plan.owns(layout.app_key):
-            plan.file(layout.app_key, File(secrets.token_hex(32).encode() + b"\n", 0o640, USER))
+            plan.file(layout.app_key, app_key.file(app_key.generate()))
     if checks.has_entries(result.data_dir):
         raise Failure(f"{result.data_dir} has data of a server whose configuration wkim-setup does not have. If you "
                       f"do not need it, stop that server and move {result.root_dir} aside")
@@ -70,17 +75,21 @@ def new_config(plan: Plan, wanted: dict[str, Any]) -> Config:
 
 def keys_to_change(plan: Plan, present: Config, wanted: dict[str, Any], is_copy: bool) -> dict[str, Any]:
     """A copy of another machine's file replaces nothing here, so its edits give way where a key has to change."""
-    changes = {}
+    result = {}
     for key in {**plan.state.keys, **wanted}:
-        has, needs = items(present.get(key)), items(wanted.get(key))
-        decision = decide(has, [items(plan.state.keys.get(key))], needs)
-        is_longer_list = isinstance(wanted.get(key), list) and set(needs) <= set(has)
-        if decision is Decision.WRITE or (decision is Decision.CONFLICT and is_copy):
-            changes[key] = wanted.get(key)
-        elif decision is Decision.CONFLICT and not is_longer_list:
+        has, written, needs = (items(values.get(key)) for values in (present.values, plan.state.keys, wanted))
+        decision = decide(has, [written], needs)
+        is_list = isinstance(wanted.get(key), list)
+        if decision is Decision.CONFLICT and is_list and (set(written) <= set(has) or set(needs) <= set(has)):
+            merged = needs + [item for item in has if item not in written + needs]  # The operator has added these.
+            if set(merged) != set(has):
+                result[key] = merged
+        elif decision is Decision.WRITE or (decision is Decision.CONFLICT and is_copy):
+            result[key] = wanted.get(key)
+        elif decision is Decision.CONFLICT:
             remedy = f"Set it to {', '.join(needs)}" if needs and key != "cluster.joinToken" else "Remove it"
             raise Failure(f"{key} has to change, but it was edited in {plan.layout.config}. {remedy}, and repeat the command")
-    return changes
+    return result
 
 
 def copy_attachments(source: Path | None, target: str) -> None:
@@ -100,17 +109,22 @@ def plan_config(plan: Plan) -> Config:
     wanted = config.wanted_keys(plan.layout, state)
     is_new = not plan.owns(path)
     result = new_config(plan, wanted) if is_new else Config(plan.layout, path.read_bytes())
-    old_files, old_content = result.files_dir, result.encode()
-    changes = keys_to_change(plan, result, wanted, is_new)
-    # Only an empty node reads its seeds, but one that has started without any warns of that until its next start.
-    needs_restart = set(changes) != {"cluster.seed"} or not result.get("cluster.seed")
-    for key, value in changes.items():
+    old_files, old_content, old_values = result.files_dir, result.encode(), result.values
+    if not is_new:
+        plan_edits(plan, result)
+    if plan.follows:
+        changes.merge(plan, result, wanted)
+    own_changes = keys_to_change(plan, result, wanted, is_new)
+    for key, value in own_changes.items():
         result.set(key, value)
+    changed = [key for key in {**old_values, **result.values} if old_values.get(key) != result.values.get(key)]
+    # A node that has started without any seeds warns of that until its next start.
+    needs_restart = is_new or not set(changed) <= NEED_NO_RESTART or ("cluster.seed" in changed and "cluster.seed" not in old_values)
     plan.planned.add(path)
-    moves_files = not is_new and "files.dir" in changes and bool(state.shared_folder)
+    moves_files = not is_new and "files.dir" in own_changes and bool(state.shared_folder)
 
     def write() -> None:
-        config.check(result, changes, strict=is_new and not plan.brought.files)
+        result.ask_server("check-config", *(["--strict-config"] if is_new and not plan.brought.files else []))
         if moves_files:
             copy_attachments(old_files, state.shared_folder)
         if not is_new and Config(plan.layout, path.read_bytes()).encode() != old_content:
@@ -120,13 +134,34 @@ def plan_config(plan: Plan) -> Config:
         state.save()
 
     if moves_files:
-        plan.add(Phase.DATA, f"stop the node, copy {old_files} to {state.shared_folder}, and set in {path}: {', '.join(changes)}", write)
+        plan.add(Phase.DATA, f"stop the node, copy {old_files} to {state.shared_folder}, and set in {path}: {', '.join(changed)}", write)
         plan.closing.append(f"The node no longer uses {old_files}. Delete it, because no erasure of a user reaches it.")
-    elif is_new or changes:
-        plan.add(Phase.DATA, f"write {path}" if is_new else f"set in {path}: {', '.join(changes)}", write)
+    elif is_new or changed:
+        plan.add(Phase.DATA, f"write {path}" if is_new else f"set in {path}: {', '.join(changed)}", write)
     else:
         state.keys = wanted
     return result
+
+
+def describe_run(settings: Config) -> dict[str, str]:
+    values = {key: value for key, value in settings.values.items() if key not in NEED_NO_RESTART}
+    return {"id": system.unit_property(SERVICE, "InvocationID"), "settings": digest(json.dumps(values).encode()),
+            "httpAddr": settings.get("httpAddr")}
+
+
+def plan_edits(plan: Plan, present: Config) -> None:
+    """Restarts a node whose file the operator has edited since it started."""
+    if SERVICE in plan.state.stale or not system.is_running(SERVICE):
+        return
+    last, now = plan.state.running, describe_run(present)
+    if last.get("id") == now["id"]:
+        is_edited = last["settings"] != now["settings"]
+    else:
+        age = time.monotonic() - int(system.unit_property(SERVICE, "ExecMainStartTimestampMonotonic")) / 1e6
+        is_edited = time.time() - plan.layout.config.stat().st_ctime < age
+    if is_edited:
+        plan.state.stale.append(SERVICE)
+        plan.notes.append(f"{plan.layout.config} was edited after the node started, so the node restarts.")
 
 
 def plan_node(plan: Plan) -> Config:
@@ -135,6 +170,7 @@ def plan_node(plan: Plan) -> Config:
     if not all(path.stat().st_mode & os.X_OK for path in layout.server.parents):
         raise Failure(f"the user {USER} cannot reach {layout.server}. Install it elsewhere, such as below /opt")
     result = plan_config(plan)
+    app_key.plan_keys(plan)
     checks.is_mounted(result.data_dir)
     ports = [result.get(key).rpartition(":")[2] for key in ("addr", "wsAddr", "httpAddr", "clientApi.addr", "manager.addr", "cluster.addr")]
     checks.ports_are_free([int(port) for port in ports if port.isdigit()], SERVICE)
@@ -168,8 +204,24 @@ def add_seeds(plan: Plan) -> None:
         action()
 
 
+def wait_until_dispensable(plan: Plan, settings: Config) -> None:
+    """The running node may still have the httpAddr from before an edit."""
+    for address in settings.get("httpAddr"), plan.state.running.get("httpAddr"):
+        running = Config(plan.layout, settings.encode())
+        running.set("httpAddr", address or None)
+        api = probe.local_api(running)
+        if not probe.obstacle(f"{api.url}/readyz"):
+            # The reload may not have given it a new managerToken yet.
+            system.wait("the node to accept the managerToken", RELOAD_SECONDS,
+                        functools.partial(probe.obstacle, f"{api.url}/cluster/status", api.headers))
+            if len(api.members()) >= 3:
+                options = ["--ok-to-stop", *(["--set", f"httpAddr={address}"] if address else [])]
+                system.wait("the cluster to do without this node", START_SECONDS, functools.partial(status, plan, *options))
+            return
+
+
 def plan_start(plan: Plan, settings: Config) -> None:
-    api = probe.local_api(settings)
+    api, layout = probe.local_api(settings), plan.layout
 
     def not_ready() -> str:
         if system.unit_property(SERVICE, "SubState") == "auto-restart":
@@ -180,13 +232,20 @@ def plan_start(plan: Plan, settings: Config) -> None:
     def start() -> None:
         system.run("systemctl", "daemon-reload")
         system.systemctl("enable", SERVICE)
+        if system.unit_property(SERVICE, "ActiveState") == "active":
+            # A mistake, or a file that only root can read, must not stop a node that serves.
+            system.run(layout.server, "check-config", "-c", layout.config, as_user=True)
+            system.systemctl("reload", SERVICE)
         if SERVICE in plan.state.stale and system.is_running(SERVICE):
-            if not probe.obstacle(f"{api.url}/readyz") and len(api.members()) >= 3:
-                system.wait("the cluster to do without this node", START_SECONDS, lambda: status(plan, "--ok-to-stop"))
+            if plan.state.is_cluster:
+                wait_until_dispensable(plan, settings)
             system.systemctl("stop", SERVICE)
         plan.mark_current(SERVICE)
         system.run("systemctl", "start", "--no-block", SERVICE)
         system.wait("the node, whose `wkim-server status` follows", START_SECONDS, not_ready)
+        plan.state.running = describe_run(settings)
+        changes.record(plan, settings)
+        plan.state.save()
 
     plan.add(Phase.START, f"run {SERVICE}, and wait until it is ready", start)
     if plan.state.nodes and not plan.state.is_cluster:

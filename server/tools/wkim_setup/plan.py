@@ -58,6 +58,8 @@ class Plan:
         self.state = state
         # The settings of another machine, if this one is being restored or is joining.
         self.brought = Bundle(State())
+        # This machine already has a node, and takes over what has changed in those settings.
+        self.follows = False
         self.steps: list[tuple[Phase, str, Callable[[], object]]] = []
         self.planned: set[Path] = set()
         self.notes: list[str] = []
@@ -117,8 +119,13 @@ class Plan:
     def add_brought_files(self) -> None:
         """Plans those of the other machine's files that no part has planned: its secrets, and the operator's own."""
         for path, file in list(self.brought.files.items()):
-            if path not in self.planned and not self.owns(path):
+            if path not in self.planned and (self.follows or not self.owns(path)):
                 self.file(path, file)
+
+    def may_replace(self, path: Path) -> None:
+        """Counts the file's present content as our own work."""
+        if (content := system.read(path)) is not None:
+            self.state.written[str(path)] = [digest(content)]
 
     def write(self, path: Path, file: File, service: str = "", mark: str = "") -> None:
         """`mark` is the hash to record, if the content already has the operator's edits."""
@@ -163,4 +170,7 @@ class Plan:
                 saved = True
             print(f"[{number}/{len(self.steps)}] {text}", flush=True)
             action()
+        if self.state.unfinished:
+            self.state.unfinished = []
+            self.state.save()
         print("", *self.closing, sep="\n")

@@ -34,10 +34,10 @@ def request(url: str, body: bytes | None = None, headers: dict[str, str] | None 
         raise system.Failure(f"{shown}: {getattr(error, 'reason', error)}") from None
 
 
-def obstacle(url: str) -> str:
+def obstacle(url: str, headers: dict[str, str] | None = None) -> str:
     """Returns why a GET fails, or nothing."""
     try:
-        request(url)
+        request(url, headers=headers)
     except system.Failure as error:
         return str(error)
     return ""

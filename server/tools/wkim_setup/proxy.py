@@ -100,7 +100,7 @@ def backend(state: State) -> str:
 
 
 def site(template: str, state: State) -> str:
-    names = [state.name]
+    names = state.names
     for port in WEBSOCKET_PORT, CLIENT_API_PORT:
         template = template.replace(f"127.0.0.1:{port}", upstreams(state, port))
     text = template.replace(EXAMPLE, f"{', '.join(names)} {{\n{backend(state)}")

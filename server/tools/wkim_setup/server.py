@@ -6,9 +6,11 @@ import argparse
 import secrets
 from pathlib import Path
 
-from . import alerts, backups, certificates, checks, node, probe, proxy, system
-from .config import CLIENT_API_PORT, LOCAL_API, WEBSOCKET_PORT, Config
+from . import alerts, app_key, backups, certificates, checks, node, probe, proxy, system
+from .arguments import OLD_KEY
+from .config import CLIENT_API_PORT, WEBSOCKET_PORT, Config
 from .plan import Phase, Plan
+from .state import State
 from .system import Failure
 
 PUBLIC_SECONDS = 120
@@ -55,7 +57,6 @@ def plan_machine(plan: Plan, receivers: Path | None = None, begins_backups: bool
     if not (plan.layout.share / "chatdemo").is_dir():
         raise Failure("this installation lacks the chat's pages. Install Node.js 18 or later, and repeat `make install`")
     plan_packages(plan)
-    state.keys.setdefault("httpAddr", LOCAL_API)  # That is what `init` has written.
     config = node.plan_node(plan)
     node.plan_start(plan, config)
     backups.plan_backups(plan, config, begins_backups)
@@ -73,7 +74,45 @@ def plan_machine(plan: Plan, receivers: Path | None = None, begins_backups: bool
         websockets, apis = (", ".join(f"{host}:{port}" for host in state.hosts) for port in (WEBSOCKET_PORT, CLIENT_API_PORT))
         plan.closing.append(f"The chat is not public yet. Let your proxy send https://{state.name}/ws to {websockets}, and "
                             f"/im/ to {apis}.\nThen run `wkim-setup` again, which tests it.")
+    remind_of_old_things(plan)
     return config
+
+
+def retire(state: State, things: list[str]) -> None:
+    in_use = [*state.origins, *state.former_names, *([OLD_KEY] if state.has_old_key else [])]
+    if unknown := [thing for thing in things if thing not in in_use]:
+        raise Failure(f"cannot retire {unknown[0]}. The origins, former names and old keys are: {', '.join(in_use)}")
+    if set(state.origins) <= set(things):
+        raise Failure("one origin has to stay. Add another with --origin first")
+    state.origins = [origin for origin in state.origins if origin not in things]
+    state.former_names = [name for name in state.former_names if name not in things]
+    state.has_old_key = state.has_old_key and OLD_KEY not in things
+
+
+def plan_change(plan: Plan, args: argparse.Namespace) -> None:
+    """`rotate-key` and `retire` change the state once, however often an interruption makes the operator repeat them."""
+    state, words = plan.state, [args.command, *getattr(args, "retired", [])]
+    if not plan.owns(plan.layout.config):
+        raise Failure(f"run `{args.command}` on a machine that wkim-setup has set up")
+    if state.nodes:
+        certificates.authority_key(plan.layout)
+    if state.unfinished != words:
+        state.unfinished = words
+        if args.command == "retire":
+            retire(state, args.retired)
+        else:
+            app_key.begin_rotation(plan)
+    plan_machine(plan)
+    if args.command == "rotate-key":
+        plan.closing.append(f"{plan.layout.app_key} has a new key. {'Once all machines have it, give' if state.nodes else 'Give'} it to your back-end.")
+
+
+def remind_of_old_things(plan: Plan) -> None:
+    for name in plan.state.former_names:
+        plan.closing.append(f"{name} is {'still served' if plan.state.proxy else 'a former name, which your proxy should still serve'}. "
+                            f"Once no page or app uses it, run `wkim-setup retire {name}`.")
+    if plan.state.has_old_key:
+        plan.closing.append(f"The old key is still valid. Once the tokens that it signed have expired, run `wkim-setup retire {OLD_KEY}`.")
 
 
 def plan_setup(plan: Plan, args: argparse.Namespace) -> None:
@@ -82,18 +121,16 @@ def plan_setup(plan: Plan, args: argparse.Namespace) -> None:
         certificates.authority_key(plan.layout)  # A machine without it also lacks the receivers of the alerts.
     if not state.server and not (args.name and args.origin and args.backups):
         raise Failure("a new server needs its name, --origin and --backups. See `wkim-setup --help`")
-    before = state.name, state.origins
     state.server = state.server or secrets.token_hex(16)
-    state.name = args.name or state.name
-    state.origins = list(dict.fromkeys(args.origin or state.origins))
+    if args.name:
+        state.name, state.former_names = args.name, [name for name in state.names if name not in ("", args.name)]
+    state.origins = list(dict.fromkeys(state.origins + (args.origin or [])))
     state.backups = str(args.backups or state.backups)
     state.alerts = state.alerts or bool(args.alerts)
     # A command that names the server describes it anew, so it can also return to Caddy.
     state.proxy = not args.no_proxy and (state.proxy or bool(args.name))
     proxy.choose_backends(state, args.backend, args.remove_backend)
     config = plan_machine(plan, args.alerts, bool(args.backups))
-    if state.nodes and before != (state.name, state.origins):
-        plan.closing.append("To give this change to the other nodes, run `wkim-setup grow`, and then `join` on each.")
     plan.closing.append(f"""Put these two lines into a page of {" or ".join(state.origins)}:
 
   <script type="module" src="https://{state.name}/im/chat/embed.js"></script>

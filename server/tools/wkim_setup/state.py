@@ -11,6 +11,12 @@ from . import system
 from .layout import STATE_DIR
 
 PATH = STATE_DIR / "state.json"
+LOCAL_API = "127.0.0.1:5001"
+# 0.9.0 refuses a field that it does not know, and after a rollback its nightly backup reads this record. So later
+# fields are stored below this name in `keys`, where it ignores them. `rehearsal` is not, because it must refuse that.
+LATER = "wkim-setup"
+FIRST_FIELDS = ("server", "name", "origins", "backups", "proxy", "alerts", "nodes", "highest_id", "address", "is_cluster",
+                "join_token", "shared_folder", "written", "keys", "stale", "restore")
 
 
 @dataclass
@@ -18,6 +24,10 @@ class State:
     # A random id, which tells this server's backups and nodes from those of others. It is empty before the set-up.
     server: str = ""
     name: str = ""
+    # The proxy still serves these, because pages and open clients have them.
+    former_names: list[str] = field(default_factory=list)
+    # The key from before the last rotation is still valid.
+    has_old_key: bool = False
     origins: list[str] = field(default_factory=list)
     # The networks from which a back-end may call the HTTP API under the public name.
     backends: list[str] = field(default_factory=list)
@@ -44,6 +54,18 @@ class State:
     stale: list[str] = field(default_factory=list)
     # The progress of a restore that has not ended.
     restore: dict[str, Any] = field(default_factory=dict)
+    # The words of a `rotate-key` or `retire` that has not ended, and the key that is about to replace app.key.
+    unfinished: list[str] = field(default_factory=list)
+    new_key: str = ""
+    # Which run of the node wkim-setup saw last, and with which settings.
+    running: dict[str, str] = field(default_factory=dict)
+    # The latest versions of what all machines must have, and the hashes of what `join` last brought. See changes.py.
+    history: list[str] = field(default_factory=list)
+    received: dict[str, str] = field(default_factory=dict)
+
+    @property
+    def names(self) -> list[str]:
+        return [self.name, *self.former_names]
 
     @property
     def hosts(self) -> list[str]:
@@ -56,8 +78,12 @@ class State:
     @staticmethod
     def decode(content: bytes, source: object) -> State:
         try:
-            return State(**json.loads(content))
-        except (ValueError, TypeError) as error:
+            fields = json.loads(content)
+            later = fields.get("keys", {}).pop(LATER, {})
+            if fields.get("keys"):
+                fields["keys"].setdefault("httpAddr", LOCAL_API)  # 0.9.0 left it to `init`.
+            return State(**fields, **later)
+        except (ValueError, TypeError, AttributeError) as error:
             raise system.Failure(f"{source} is damaged, or a later release wrote it: {error}") from None
 
     @staticmethod
@@ -66,13 +92,13 @@ class State:
         return State() if content is None else State.decode(content, PATH)
 
     def encode(self) -> bytes:
-        fields = dataclasses.asdict(self)
-        if not self.rehearsal:
-            del fields["rehearsal"]  # After a rollback, 0.9.0 would refuse it.
+        later = dataclasses.asdict(self)
+        fields = {name: later.pop(name) for name in (*FIRST_FIELDS, *(["rehearsal"] if self.rehearsal else []))}
+        fields["keys"][LATER] = later
         return json.dumps(fields, indent=1).encode() + b"\n"
 
     def for_another_machine(self) -> State:
-        return dataclasses.replace(self, written={}, stale=[], restore={})
+        return dataclasses.replace(self, written={}, stale=[], restore={}, unfinished=[], new_key="", running={})
 
     def save(self) -> None:
         STATE_DIR.mkdir(mode=0o700, exist_ok=True)

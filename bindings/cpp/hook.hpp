@@ -69,6 +69,8 @@ struct GroupEvent : detail::Growing {
     int64_t mute_until = 0;
     uint64_t max_members = 0;
     std::string url;
+    std::string history;   // all or joined, from the change that has set it
+    int64_t slow_mode = 0; // of a room
 };
 
 // An item of msg.stream: a streamed answer that has ended.
@@ -181,7 +183,9 @@ inline GroupEvent group_event(Json j)
             j["who_sends"].text(),
             j["mute_until"].number<int64_t>(),
             j["max_members"].number(),
-            j["url"].text()};
+            j["url"].text(),
+            j["history"].text(),
+            j["slow_mode"].number<int64_t>()};
 }
 
 inline StreamEnd stream_end(Json j)

@@ -34,6 +34,8 @@ type GroupEvent struct {
 	WhoSends    string      `json:"who_sends"`
 	MaxMembers  int         `json:"max_members"`
 	URL         string      `json:"url"`
+	History     string      `json:"history"`   // all or joined, from the change that has set it
+	SlowMode    int64       `json:"slow_mode"` // of a room
 }
 
 // OnReport sets the handler of new reports, which runs like those of Hooks. The configuration key

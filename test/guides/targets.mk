@@ -1,6 +1,7 @@
 .PHONY: references
 references: server ## the bindings and the manual cover the whole API, and the generated pages are current
-	@sh test/suites.sh "python3 test/bindings/completeness.py" "python3 lib/remote/tables.py" "python3 test/guides/pages.py" \
+	@sh test/suites.sh "python3 test/bindings/completeness.py" "python3 test/bindings/group_settings.py" \
+	  "python3 lib/remote/tables.py" "python3 test/guides/pages.py" \
 	  "python3 docs/reference/bundle.py" "python3 docs/reference/calls.py" "python3 docs/reference/clients.py" "python3 docs/reference/routes.py"
 
 .PHONY: readme-commands

@@ -105,6 +105,8 @@ class Operations(Served):
         group = node.groups.create("Team", ["bob"], login_uid="ann").channel_id
         [change] = changes.get(timeout=LIMIT)
         self.assertEqual((change.action, change.channel_id, change.operator), ("create", group, "ann"))
+        node.groups.set_history(group, wkim.GroupHistory.JOINED, login_uid="ann")
+        self.assertEqual([change.history for change in changes.get(timeout=LIMIT)], ["joined"])
         node.send("bob", "hello")
         self.until(receiver.messages)
         self.assertEqual(receiver.all("group.change"), [])

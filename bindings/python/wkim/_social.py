@@ -119,6 +119,8 @@ class GroupEvent:
     who_sends: Optional[str] = None
     max_members: Optional[int] = None
     url: Optional[str] = None
+    history: Optional[str] = None  # all or joined, from the change that has set it
+    slow_mode: Optional[int] = None  # of a room
 
 
 def actor(login_uid: Optional[str]) -> _abi.Slice:

@@ -5,8 +5,8 @@
 
 #define ITERATOR_MS 2000
 
-/* The memtable of the index is a hash table: an iterator sorts a copy of it, so each is kept.  But
- * only briefly, for it keeps all table files of its family, also those that compactions replace. */
+/* An iterator is kept with what it has read ahead.  But only briefly, for it keeps all table files
+ * of its family, also those that compactions replace. */
 struct cut {
     rocksdb_t *db;
     rocksdb_column_family_handle_t **family;

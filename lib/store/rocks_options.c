@@ -112,8 +112,8 @@ static void rocks_family_messages(struct wk_rocks_options *o, rocksdb_options_t 
 }
 
 /* Senders' positions come in random order, often again, and are found by the whole key: a hash
- * table of short lists takes one for 0.9 us where a skip list takes 3.6.  It is sorted when written
- * out. */
+ * table of short lists takes one for 0.9 us where a skip list takes 3.6.  A slot's rows are sorted
+ * when they are scanned or written out. */
 static void rocks_family_index(struct wk_rocks_options *o, rocksdb_options_t *f,
                                uint64_t memtable_bytes, bool concurrent)
 {
@@ -126,7 +126,7 @@ static void rocks_family_index(struct wk_rocks_options *o, rocksdb_options_t *f,
     if (concurrent) /* only skip lists take concurrent inserts */
         wk_rocks_set_hinted_memtable(f, WK_KEY_INDEX_PREFIX_BYTES);
     else
-        rocksdb_options_set_hash_link_list_rep(f, memtable_bytes / INDEX_BYTES_PER_BUCKET + 1000);
+        wk_rocks_set_hashed_memtable(f, memtable_bytes / INDEX_BYTES_PER_BUCKET + 1000);
     rocksdb_options_set_memtable_whole_key_filtering(f, 1);
     rocksdb_options_set_memtable_prefix_bloom_size_ratio(f, MEMTABLE_BLOOM);
     rocksdb_options_set_compression(f, rocksdb_no_compression);

@@ -8,8 +8,11 @@
 #include <sys/wait.h>
 #include "entries.h"
 #include "reexec.h"
+#include "store/part.h"
+#include "store/sent.h"
 #include "store/txn.h"
 #include "base/clock.h"
+#include "base/hash.h"
 
 static void orderly_close_keeps_everything(void **state)
 {
@@ -20,6 +23,83 @@ static void orderly_close_keeps_everything(void **state)
     fixture_close(f);
     fixture_open(f);
     assert_int_equal(check_entries(f->store), 100);
+}
+
+enum { SENT_SLOTS = 4, SENT_USERS = 300 };
+static const uint32_t sent_slots[SENT_SLOTS] = { 0, 1, 7, 300 };
+
+struct sent_scan {
+    const uint64_t *expected; /* by user; 0: no row */
+    struct wk_buf last_key;
+    size_t rows;
+    bool descending;
+};
+
+static int check_sent_row(void *arg, wkim_slice key, wkim_slice value)
+{
+    struct sent_scan *s = arg;
+    const int order = wk_slice_cmp(key, wk_buf_slice(&s->last_key));
+    uint16_t user;
+
+    assert_true(!s->rows++ || (s->descending ? order < 0 : order > 0));
+    wk_buf_clear(&s->last_key);
+    wk_buf_bytes(&s->last_key, key.p, key.n);
+    memcpy(&user, key.p + key.n - sizeof(user), sizeof(user));
+    assert_int_equal(wk_sent_last_of(wk_slice(value.p + 1, value.n - 1)), s->expected[user]);
+    return WKIM_OK;
+}
+
+static void check_sent(struct wk_store *store, uint32_t slot, const uint64_t *expected,
+                       bool descending)
+{
+    struct sent_scan s = { .expected = expected, .descending = descending };
+    struct wk_key lo, hi;
+    size_t rows = 0;
+
+    wk_key_init(&lo, slot, WK_TABLE_SENT);
+    wk_key_init(&hi, slot, WK_TABLE_SENT + 1);
+    const struct wk_range r = { wk_key_slice(&lo), wk_key_slice(&hi), descending, false };
+    assert_int_equal(wk_store_scan(store, WK_COLUMN_INDEX, &r, check_sent_row, &s), WKIM_OK);
+    for (size_t user = 0; user < SENT_USERS; user++)
+        rows += expected[user] != 0;
+    assert_int_equal(s.rows, rows);
+    wk_buf_fini(&s.last_key);
+}
+
+/* The hash table keeps what earlier scans have sorted, so writes and scans take turns here. */
+static void scans_of_senders_follow_every_write(void **state)
+{
+    static const uint64_t none[SENT_USERS];
+    const struct wk_channel_key chat = { 2, WK_LIT("chat") };
+    uint64_t now[SENT_SLOTS][SENT_USERS] = { 0 }, before[SENT_SLOTS][SENT_USERS];
+    struct fixture *f = *state;
+    struct wk_store *cut;
+
+    for (uint64_t turn = 1; turn <= 12; turn++) {
+        memcpy(before, now, sizeof(now));
+        assert_int_equal(wk_store_cut_all(&cut, f->store), WKIM_OK);
+        check_sent(cut, sent_slots[0], before[0], false);
+        for (uint64_t i = 0; i < 400; i++) {
+            const uint64_t random = wk_hash64(&i, sizeof(i), turn), slot = random % SENT_SLOTS;
+            const uint16_t user = (uint16_t)((random >> 8) % SENT_USERS);
+            const wkim_slice uid = wk_slice(&user, sizeof(user));
+
+            now[slot][user] = (random >> 32) % 4 ? turn * 1000 + i : 0;
+            if (now[slot][user])
+                wk_sent_put(f->txn, sent_slots[slot], &chat, uid, now[slot][user]);
+            else
+                wk_sent_delete(f->txn, sent_slots[slot], &chat, uid);
+        }
+        commit(f);
+        if (turn % 5 == 0)
+            assert_int_equal(wk_store_flush(f->store, NULL), WKIM_OK);
+        for (size_t slot = turn % 2; slot < SENT_SLOTS; slot++) {
+            check_sent(f->store, sent_slots[slot], now[slot], turn % 3 == 0);
+            check_sent(cut, sent_slots[slot], before[slot], false);
+            check_sent(f->store, sent_slots[slot] + 2, none, turn % 3 == 0);
+        }
+        wk_store_close(cut);
+    }
 }
 
 /* Runs `how` (see main) in a process of its own that ends without closing the store.  It is this
@@ -405,6 +485,7 @@ int main(int argc, char **argv)
 
     const struct CMUnitTest tests[] = {
         DISK(orderly_close_keeps_everything),
+        DISK(scans_of_senders_follow_every_write),
         DISK(crash_loses_only_what_was_not_flushed),
         DISK(crash_between_background_flushes_tears_no_batch),
         DISK(crash_during_a_flush_tears_no_batch),

@@ -1,5 +1,6 @@
 #include "node/eraser.h"
 #include "base/json.h"
+#include "base/level.h"
 #include "im/erasure/erasure.h"
 #include "im/restored.h"
 #include "node/files/deleter.h"
@@ -13,7 +14,13 @@
 #define FILES_RETRY_MS 2000
 #define WARN_MS 60000
 #define CALLS_AT_ONCE 256
-#define FILES_LEFT 1 /* The erasure has removed all rows. */
+
+struct erasing {
+    struct wk_buf uid, position;
+    struct im_erasure state; /* its position is borrowed from `position` */
+    bool is_in_step;
+    bool has_no_rows; /* Only the files are left. */
+};
 
 struct wk_eraser {
     wkim_node *node;
@@ -21,9 +28,11 @@ struct wk_eraser {
     bool stopped;
     _Atomic bool working;
     struct wk_task task;
-    struct wk_buf uid, answer;
-    struct im_erasure state; /* its position is borrowed from `answer` */
-    bool leaves_files;       /* for the time after a restore has ended */
+    struct wk_buf answer;
+    struct erasing batch[IM_ERASURES_AT_ONCE]; /* the tasks that share a scan, oldest first */
+    size_t n_batch;
+    struct wk_buf queue_at; /* the key of the queue from which on tasks may still join them */
+    uint32_t slots_done;    /* of the last step, for the log */
 };
 
 static struct wk_buf eraser_request(wkim_slice uid, bool start, const struct im_erasure *state)
@@ -153,105 +162,251 @@ static bool eraser_is_in_charge(const struct wkim_node *n)
 }
 
 /* Ends the connections, and revokes the tokens and the rights of a system account. */
-static int eraser_sign_out(struct wk_eraser *e)
+static int eraser_sign_out(struct wk_task *t, wkim_slice uid)
 {
-    struct wk_task *t = &e->task;
-    struct wk_buf in = WK_BUF_INIT, uid = WK_BUF_INIT;
+    struct wk_buf kick = WK_BUF_INIT, in = WK_BUF_INIT;
 
-    wk_buf_str(&uid, wk_buf_slice(&e->uid));
-    wk_task_send(t, IM_ERASED_KICK, wk_api_slot(t->node, wk_buf_slice(&e->uid)), &uid);
+    wk_buf_str(&kick, uid);
+    wk_task_send(t, IM_ERASED_KICK, wk_api_slot(t->node, uid), &kick);
     (void)wk_task_wait(t, NULL); /* The sign-out below reaches whom this has missed. */
-    wk_task_note(t, wkim_user_kick(t->node, wk_buf_slice(&e->uid), -1, t->queue, 0));
+    wk_task_note(t, wkim_user_kick(t->node, uid, -1, t->queue, 0));
     wk_buf_u8(&in, 0);
-    wk_buf_str(&in, wk_buf_slice(&e->uid));
+    wk_buf_str(&in, uid);
     wk_task_send(t, IM_SYSTEM_CHANGE, 0, &in);
     return wk_task_wait(t, NULL);
 }
 
-/* Runs the commands that a step has found. */
-static int eraser_delete(struct wk_eraser *e, uint32_t slot, struct wk_cursor *commands)
+/* ---- a batch of tasks ------------------------------------------------------------------------ */
+
+static int eraser_set_position(struct erasing *u, wkim_slice position)
+{
+    wk_buf_clear(&u->position);
+    wk_buf_bytes(&u->position, position.p, position.n);
+    u->state.position = wk_buf_slice(&u->position);
+    return u->position.oom ? WKIM_ENOMEM : WKIM_OK;
+}
+
+static void eraser_drop_newest(struct wk_eraser *e)
+{
+    struct erasing *u = &e->batch[--e->n_batch];
+
+    wk_buf_fini(&u->uid);
+    wk_buf_fini(&u->position);
+    *u = (struct erasing){ .uid = WK_BUF_INIT, .position = WK_BUF_INIT };
+}
+
+static void eraser_end_batch(struct wk_eraser *e)
+{
+    while (e->n_batch)
+        eraser_drop_newest(e);
+}
+
+static int eraser_load(struct wk_eraser *e, struct erasing *u)
+{
+    struct wk_buf in = WK_BUF_INIT;
+
+    wk_buf_str(&in, wk_buf_slice(&u->uid));
+    wk_task_send(&e->task, IM_ERASURE_GET, IM_ERASURE_SLOT, &in);
+    int rc = wk_task_wait(&e->task, &e->answer);
+    if (rc == WKIM_OK)
+        rc = im_erasure_decode(&u->state, wk_buf_slice(&e->answer));
+    return rc == WKIM_OK ? eraser_set_position(u, u->state.position) : rc;
+}
+
+/* Adds the next tasks of the queue, with their saved progress.  A slot's leader of the previous
+ * release would look only for the first user of a step. */
+static int eraser_admit(struct wk_eraser *e)
+{
+    const size_t max = wkim_node_level(e->node) >= WK_LEVEL_9 ? IM_ERASURES_AT_ONCE : 1;
+    int rc = WKIM_OK;
+
+    while (rc == WKIM_OK && e->n_batch < max) {
+        struct erasing *u = &e->batch[e->n_batch++];
+
+        rc = im_erasure_next(e->node->store, &e->queue_at, &u->uid);
+        if (rc == WKIM_ENOTFOUND) {
+            eraser_drop_newest(e);
+            return WKIM_OK;
+        }
+        if (rc == WKIM_OK)
+            rc = eraser_load(e, u);
+        if (rc == WKIM_OK && u->state.finished_ms) /* This replica was behind. */
+            eraser_drop_newest(e);
+        else if (rc == WKIM_OK)
+            rc = eraser_sign_out(&e->task, wk_buf_slice(&u->uid));
+    }
+    return rc;
+}
+
+/* Stages run in the order of their numbers. */
+static int eraser_compare_progress(const struct im_erasure *a, const struct im_erasure *b)
+{
+    if (a->slots_done != b->slots_done)
+        return a->slots_done < b->slots_done ? -1 : 1;
+    if (a->stage != b->stage)
+        return a->stage < b->stage ? -1 : 1;
+    return wk_slice_cmp(a->position, b->position);
+}
+
+/* Marks the tasks of the next step, and returns the first of them, or NULL if no rows are left.
+ * Those that are furthest behind go on, so they catch up with the others and then share their scan.
+ * A user's own rows are in the user's slot, so each task removes them alone. */
+static struct erasing *eraser_choose(struct wk_eraser *e)
+{
+    struct erasing *const end = e->batch + e->n_batch;
+    struct erasing *first = NULL;
+
+    for (struct erasing *u = e->batch; u < end; u++) {
+        if (!u->has_no_rows && (!first || eraser_compare_progress(&u->state, &first->state) < 0))
+            first = u;
+    }
+    const bool is_shared =
+        first && first->state.slots_done < wk_cluster_slot_count(e->node->cluster);
+
+    for (struct erasing *u = e->batch; u < end; u++)
+        u->is_in_step =
+            u == first || (is_shared && eraser_compare_progress(&u->state, &first->state) == 0);
+    return first;
+}
+
+static struct erasing *eraser_find_in_step(struct wk_eraser *e, wkim_slice uid)
+{
+    for (struct erasing *u = e->batch; u < e->batch + e->n_batch; u++) {
+        if (u->is_in_step && wk_slice_eq(wk_buf_slice(&u->uid), uid))
+            return u;
+    }
+    return NULL;
+}
+
+/* Runs the commands that a step has found.  They begin with those for `u`. */
+static int eraser_delete(struct wk_eraser *e, struct erasing *u, uint32_t slot,
+                         struct wk_cursor *commands)
 {
     int rc = WKIM_OK;
 
-    while (rc == WKIM_OK && wk_cursor_left(commands) && !commands->bad) {
+    while (rc == WKIM_OK && u && wk_cursor_left(commands) && !commands->bad) {
         const uint16_t op = wk_cursor_u16(commands);
         const wkim_slice request = wk_cursor_str(commands);
         struct wk_buf in = WK_BUF_INIT;
 
+        if (op == IM_ERASURE_FIND) {
+            u = eraser_find_in_step(e, request);
+            continue;
+        }
         wk_buf_bytes(&in, request.p, request.n);
         wk_task_send(&e->task, op, slot, &in);
-        e->state.messages += op == IM_DROP;
-        e->state.memberships += op == IM_LIST_CHANGE || op == IM_SOURCE_SET;
+        u->state.messages += op == IM_DROP;
+        u->state.memberships += op == IM_LIST_CHANGE || op == IM_SOURCE_SET;
         if (e->task.pending == CALLS_AT_ONCE)
             rc = wk_task_wait(&e->task, NULL);
     }
     if (rc == WKIM_OK)
         rc = wk_task_wait(&e->task, NULL);
-    return commands->bad ? WKIM_EPROTO : rc;
+    return commands->bad || !u ? WKIM_EPROTO : rc;
 }
 
-static int eraser_step(struct wk_eraser *e)
+/* Moves the tasks of a step to where it has ended.  The last stage is saved with the files. */
+static int eraser_advance(struct wk_eraser *e, wkim_slice position, bool has_found)
 {
     struct wk_task *t = &e->task;
-    struct im_erasure *s = &e->state;
-    const wkim_slice uid = wk_buf_slice(&e->uid);
+    const uint32_t slots = wk_cluster_slot_count(t->node->cluster);
+    const uint32_t level = wkim_node_level(t->node);
+
+    for (struct erasing *u = e->batch; u < e->batch + e->n_batch; u++) {
+        if (!u->is_in_step)
+            continue;
+        const uint32_t slots_done = u->state.slots_done;
+        const int rc = eraser_set_position(u, position);
+
+        u->has_no_rows = !position.n && !im_erasure_advance(&u->state, slots, level);
+        if (rc != WKIM_OK)
+            wk_task_note(t, rc);
+        else if (!u->has_no_rows && (has_found || position.n || u->state.slots_done != slots_done))
+            wk_task_note(t, eraser_save(t->node, wk_buf_slice(&u->uid), &u->state, t->queue));
+    }
+    return wk_task_wait(t, NULL);
+}
+
+static int eraser_step(struct wk_eraser *e, struct erasing *first)
+{
+    struct wk_task *t = &e->task;
+    const struct im_erasure *s = &first->state;
+    const wkim_slice uid = wk_buf_slice(&first->uid);
     const uint32_t slots = wk_cluster_slot_count(t->node->cluster);
     const uint32_t slot = s->slots_done < slots ? s->slots_done : wk_api_slot(t->node, uid);
     struct wk_buf in = WK_BUF_INIT;
 
+    e->slots_done = s->slots_done;
     wk_buf_str(&in, uid);
     wk_buf_u8(&in, s->stage);
     wk_buf_str(&in, s->position);
+    for (const struct erasing *u = first + 1; u < e->batch + e->n_batch; u++) {
+        if (u->is_in_step)
+            wk_buf_str(&in, wk_buf_slice(&u->uid));
+    }
     wk_task_send(t, IM_ERASURE_FIND, slot, &in);
     int rc = wk_task_wait(t, &e->answer);
     if (rc != WKIM_OK)
         return rc;
     struct wk_cursor found = wk_cursor(wk_buf_slice(&e->answer));
-    s->position = wk_cursor_str(&found);
-    const bool busy = wk_cursor_left(&found) || s->position.n;
-    rc = eraser_delete(e, slot, &found);
-    if (rc != WKIM_OK)
-        return rc;
-    if (!s->position.n && !im_erasure_advance(s, slots, wkim_node_level(t->node))) {
-        char prefix[WKIM_FILE_PREFIX_BYTES];
-
-        if (e->leaves_files)
-            return FILES_LEFT;
-        /* Files come last, so that a folder in trouble does not keep the user's messages. */
-        wkim_file_prefix(uid, prefix);
-        rc = wk_file_deleter_erase(t, prefix);
-        if (rc != WKIM_OK)
-            return rc;
-        s->finished_ms = wk_clock_wall_ms(t->node->clock);
-    }
-    if (busy || s->slots_done != slot)
-        wk_task_note(t, eraser_save(t->node, uid, s, t->queue));
-    return wk_task_wait(t, NULL);
+    const wkim_slice position = wk_cursor_str(&found);
+    const bool has_found = wk_cursor_left(&found) != 0;
+    rc = eraser_delete(e, first, slot, &found);
+    return rc == WKIM_OK ? eraser_advance(e, position, has_found) : rc;
 }
 
-/* Continues the oldest task at or after this key of the queue, from its saved progress.
- * WKIM_ENOTFOUND: there is nothing to do. */
-static int eraser_resume(struct wk_eraser *e, wkim_slice from)
+/* Takes a batch from e->queue_at on, which is empty at the end of the queue, and removes its users'
+ * rows.  Later tasks join until it has scanned half as many slots as there are.  So they delay the
+ * first one by less than one scan.  WKIM_ENOTFOUND: another node is in charge now. */
+static int eraser_remove_rows(struct wk_eraser *e)
 {
-    struct wk_task *t = &e->task;
-    struct wk_buf in = WK_BUF_INIT;
+    uint32_t slots_to_join = wk_cluster_slot_count(e->node->cluster) / 2;
 
-    wk_buf_clear(&e->uid);
-    int rc =
-        eraser_is_in_charge(t->node) ? im_erasure_next(t->node->store, from, &e->uid) : WKIM_OK;
-    if (rc != WKIM_OK || !e->uid.n)
-        return rc == WKIM_OK ? WKIM_ENOTFOUND : rc;
-    wk_buf_str(&in, wk_buf_slice(&e->uid));
-    wk_task_send(t, IM_ERASURE_GET, IM_ERASURE_SLOT, &in);
-    rc = wk_task_wait(t, &e->answer);
-    if (rc == WKIM_OK)
-        rc = im_erasure_decode(&e->state, wk_buf_slice(&e->answer));
-    if (rc == WKIM_OK)
-        rc = e->state.finished_ms ? WKIM_ENOTFOUND : eraser_sign_out(e);
-    while (rc == WKIM_OK && !e->state.finished_ms)
-        rc = eraser_is_in_charge(t->node) ? eraser_step(e) : WKIM_ENOTFOUND;
+    eraser_end_batch(e);
+    int rc = eraser_admit(e);
+    for (struct erasing *first; rc == WKIM_OK && (first = eraser_choose(e));) {
+        rc = eraser_is_in_charge(e->node) ? eraser_step(e, first) : WKIM_ENOTFOUND;
+        if (rc == WKIM_OK && slots_to_join && first->state.slots_done != e->slots_done) {
+            slots_to_join--;
+            rc = eraser_admit(e);
+        }
+    }
     return rc;
 }
+
+/* Removes the rows of all users who wait for their erasure, and leaves their files for later. */
+static int eraser_remove_all_rows(struct wk_eraser *e)
+{
+    int rc;
+
+    wk_buf_clear(&e->queue_at);
+    do {
+        rc = eraser_remove_rows(e);
+    } while (rc == WKIM_OK && e->n_batch);
+    return rc == WKIM_OK && !eraser_is_in_charge(e->node) ? WKIM_ENOTFOUND : rc;
+}
+
+/* Files come last, so that a folder in trouble does not keep the user's messages. */
+static int eraser_finish(struct wk_eraser *e, struct erasing *u)
+{
+    struct wk_task *t = &e->task;
+    char prefix[WKIM_FILE_PREFIX_BYTES];
+
+    WK_ASSERT(u->has_no_rows);
+    wkim_file_prefix(wk_buf_slice(&u->uid), prefix);
+    int rc = eraser_is_in_charge(t->node) ? wk_file_deleter_erase(t, prefix) : WKIM_ENOTFOUND;
+    if (rc != WKIM_OK)
+        return rc;
+    u->state.finished_ms = wk_clock_wall_ms(t->node->clock);
+    wk_task_note(t, eraser_save(t->node, wk_buf_slice(&u->uid), &u->state, t->queue));
+    rc = wk_task_wait(t, NULL);
+    if (rc == WKIM_OK)
+        wk_log(&t->node->log, WK_LOG_INFO, "node", "user_erased", "messages=%llu memberships=%llu",
+               (unsigned long long)u->state.messages, (unsigned long long)u->state.memberships);
+    return rc;
+}
+
+/* ---- the eraser's thread --------------------------------------------------------------------- */
 
 static bool eraser_get_awaiting_restore(const wkim_node *n, struct im_restore_state *out)
 {
@@ -276,27 +431,8 @@ static int eraser_set_restore(struct wk_task *t, const struct im_restore_state *
     return wk_task_wait(t, NULL);
 }
 
-/* Removes the rows of all users who wait for their erasure, and leaves their files for later.
- * WKIM_ENOTFOUND with an empty e->uid: it has reached the end of the queue. */
-static int eraser_remove_all_rows(struct wk_eraser *e)
-{
-    struct wk_buf from = WK_BUF_INIT;
-    int rc = WKIM_OK;
-
-    e->leaves_files = true;
-    while (rc == WKIM_OK && (rc = eraser_resume(e, wk_buf_slice(&from))) == FILES_LEFT) {
-        wk_buf_clear(&from);
-        im_erasure_queue_key(&from, wk_buf_slice(&e->uid), e->state.started_ms);
-        wk_buf_u8(&from, 0);
-        rc = from.oom ? WKIM_ENOMEM : WKIM_OK;
-    }
-    e->leaves_files = false;
-    wk_buf_fini(&from);
-    return rc;
-}
-
-/* Removes those rows, and opens the slots, slot 0 last.  The program that has restored them may
- * have ended before it told the other slots. */
+/* Removes the waiting users' rows, and opens the slots, slot 0 last.  The program that has restored
+ * them may have ended before it told the other slots. */
 static int eraser_end_restore(struct wk_eraser *e, struct im_restore_state *restore)
 {
     struct wk_task *t = &e->task;
@@ -305,9 +441,7 @@ static int eraser_end_restore(struct wk_eraser *e, struct im_restore_state *rest
 
     if (rc == WKIM_OK)
         rc = eraser_remove_all_rows(e);
-    const bool is_queue_done = rc == WKIM_ENOTFOUND && !e->uid.n && eraser_is_in_charge(t->node);
-
-    if (!is_queue_done)
+    if (rc != WKIM_OK)
         return rc;
     restore->phase = IM_RESTORE_OPEN;
     restore->serial++;
@@ -324,8 +458,13 @@ static int eraser_work(struct wk_eraser *e)
         return WKIM_ENOTFOUND;
     if (eraser_get_awaiting_restore(e->task.node, &restore))
         rc = eraser_end_restore(e, &restore);
+    wk_buf_clear(&e->queue_at);
     if (rc == WKIM_OK)
-        rc = eraser_resume(e, WK_LIT(""));
+        rc = eraser_remove_rows(e);
+    if (rc == WKIM_OK && !e->n_batch)
+        return WKIM_ENOTFOUND;
+    for (size_t i = 0; rc == WKIM_OK && i < e->n_batch; i++)
+        rc = eraser_finish(e, &e->batch[i]);
     /* Files may wait for an hour, or for the operator.  The messages of later users must not. */
     if (rc == WKIM_EAGAIN && wk_file_owner_holds_back(e->task.node)) {
         (void)eraser_remove_all_rows(e);
@@ -344,12 +483,10 @@ static void *eraser_run(void *arg)
     for (int rc = WKIM_OK;
          rc != WKIM_ENOTFOUND && wk_task_sleep(&e->task, rc == WKIM_OK ? 0 : RETRY_MS);) {
         rc = eraser_work(e);
-        if (rc == WKIM_OK) {
-            wk_log(log, WK_LOG_INFO, "node", "user_erased", "messages=%llu memberships=%llu",
-                   (unsigned long long)e->state.messages, (unsigned long long)e->state.memberships);
-        } else if (rc != WKIM_ENOTFOUND && rc != WKIM_ESTOPPED && wk_now_ms() >= warn_at_ms) {
+        if (rc != WKIM_OK && rc != WKIM_ENOTFOUND && rc != WKIM_ESTOPPED &&
+            wk_now_ms() >= warn_at_ms) {
             wk_log(log, WK_LOG_WARN, "node", "erasure_delayed", "code=%s slots_done=%u",
-                   wkim_err_name(rc), e->state.slots_done);
+                   wkim_err_name(rc), e->slots_done);
             warn_at_ms = wk_now_ms() + WARN_MS;
         }
     }
@@ -359,15 +496,15 @@ static void *eraser_run(void *arg)
 
 static bool eraser_has_work(const wkim_node *n)
 {
-    struct wk_buf uid = WK_BUF_INIT;
+    struct wk_buf from = WK_BUF_INIT, uid = WK_BUF_INIT;
 
     if (!n->started || !eraser_is_in_charge(n))
         return false;
     if (wk_eraser_is_awaited(n))
         return true;
-    const int rc = im_erasure_next(n->store, WK_LIT(""), &uid);
-    const bool has_work = rc == WKIM_OK ? uid.n > 0 : rc != WKIM_ENOTFOUND;
+    const bool has_work = im_erasure_next(n->store, &from, &uid) != WKIM_ENOTFOUND;
 
+    wk_buf_fini(&from);
     wk_buf_fini(&uid);
     return has_work;
 }
@@ -415,7 +552,8 @@ void wk_eraser_free(struct wk_eraser *e)
         return;
     wk_eraser_stop(e);
     pthread_mutex_destroy(&e->lock);
-    wk_buf_fini(&e->uid);
+    eraser_end_batch(e);
+    wk_buf_fini(&e->queue_at);
     wk_buf_fini(&e->answer);
     wk_free(e);
 }

@@ -14,6 +14,7 @@ from manager import ACCOUNTS, Manager, b64, send
 OPTIONS = {**ACCOUNTS, "storage": {"compression": "none"}}
 SECRET, KEPT = "private-to-ann", "written-by-anna"
 GROUPS = [f"g{i}" for i in range(8)]
+OTHERS = ["zoe", "al", "mia", "an"]
 
 
 def files_with(node, text):
@@ -68,6 +69,24 @@ class Erasing(unittest.TestCase):
             self.assertEqual(admin.column("uid", "channel/members", channel_id=group, channel_type=2), ["anna"])
         srv.eventually(lambda: self.assertEqual(admin.column("uid", "connections"), []))
 
+    def populate_others(self):
+        """Users who are erased together with ann.  The nth has n + 1 groups, and a message in each and to the next one."""
+        for n, uid in enumerate(OTHERS):
+            self.post("/user/token", uid=uid, token=SECRET, device_flag=0, device_level=0)
+            send(self.server, uid, OTHERS[n - 1], SECRET, kind=1)
+            for group in GROUPS[:n + 1]:
+                self.post("/channel/subscriber_add", channel_id=group, channel_type=2, subscribers=[uid])
+                send(self.server, uid, group, SECRET)
+
+    def erase_others(self, admin):
+        for uid in OTHERS:
+            self.assertEqual(admin.call("POST", "user/erase", uid=uid)[0], 202)
+
+    def await_others(self, admin):
+        for uid in OTHERS:
+            srv.eventually(lambda u=uid: self.assertEqual(admin.get("user/erase", uid=u)["state"], "done"), 90)
+            self.assertEqual(admin.column("channel_id", "user/conversations", uid=uid), [])
+
     def scrub(self, nodes):
         admins = [Manager([node], "admin") for node in nodes]
         for admin in admins:
@@ -88,6 +107,7 @@ class OneNode(srv.Running, Erasing):
         node = self.server = self.serve(OPTIONS)
         admin = Manager([node], "admin")
         self.populate()
+        self.populate_others()
         self.scrub([node])
         self.flood(3000)
         self.assertEqual({path.suffix for path in files_with(node, SECRET)}, {".sst", ".seg"})
@@ -95,7 +115,12 @@ class OneNode(srv.Running, Erasing):
         for uid in ("", " ", "ann@anna", "a" * 3000):
             self.assertEqual(admin.call("POST", "user/erase", uid=uid)[0], 400)
         self.assertEqual(admin.call("POST", "user/erase", uid="ann")[0], 202)
+        self.erase_others(admin)
+        self.await_others(admin)
         self.expect_erased(admin)
+        for n, uid in enumerate(OTHERS):
+            done = admin.get("user/erase", uid=uid)
+            self.assertEqual((done["messages"], done["memberships"]), (n + 2, n + 1))
         done = admin.get("user/erase", uid="ann")
         self.assertEqual((done["messages"], done["memberships"]), (3000 + len(GROUPS) + 4, len(GROUPS)))
         self.expect_scrubbed([node])
@@ -154,15 +179,18 @@ class ThreeNodes(three.Running, Erasing):
         cluster = self.server = self.serve(OPTIONS)
         admin = Manager(cluster.nodes, "admin")
         self.populate()
+        self.populate_others()
         self.flood(6000)
         leader = cluster.nodes[admin.get("cluster")["slots"][0]["leader"] - three.FIRST_ID]
         progress = admin.call("POST", "user/erase", uid="ann")[1]
+        self.erase_others(admin)
         for _ in range(100000):     # without pauses, so that the kill comes before the end
             if progress["messages"]:
                 break
             progress = admin.get("user/erase", uid="ann")
         leader.kill()
         admin = Manager(cluster.up, "admin")
+        self.await_others(admin)
         self.expect_erased(admin)
         srv.eventually(lambda: self.assertTrue(any("user_erased" in node.tail(1000) for node in cluster.up)))
         self.expect_scrubbed(cluster.up)

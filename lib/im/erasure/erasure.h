@@ -5,10 +5,12 @@
 #include "im/internal.h"
 #include "im/request.h"
 
+#define IM_ERASURES_AT_ONCE 100 /* users whom one scan looks for */
+
 /* task.c.  The first runs on any thread. */
 /* Appends the uid of the oldest running task in this replica whose im_erasure_queue_key is not
- * below `from`; nothing if there is none. */
-int im_erasure_next(struct wk_store *store, wkim_slice from, struct wk_buf *uid);
+ * below *from, and moves *from behind it.  WKIM_ENOTFOUND if there is none. */
+int im_erasure_next(struct wk_store *store, struct wk_buf *from, struct wk_buf *uid);
 int im_erasure_put_apply(struct im_slot *is, struct wk_txn *txn, const struct im_command *cmd);
 enum wk_call_result im_erasure_get_handle(struct im_slot *is, struct wk_call *c);
 /* find.c */

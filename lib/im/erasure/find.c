@@ -1,5 +1,6 @@
 /* One step of an erasure, on a reader thread of the slot's leader. */
 #include "im/erasure/erasure.h"
+#include <stdlib.h>
 #include <wkim/channel.h>
 #include "im/channel/file_records.h"
 #include "im/channel/mutes.h"
@@ -20,17 +21,36 @@
 
 struct finding {
     struct im_slot *is;
-    wkim_slice uid;
+    wkim_slice uids[IM_ERASURES_AT_ONCE]; /* sorted */
+    size_t n_uids;
+    wkim_slice uid;  /* the one whom the next command erases */
+    wkim_slice told; /* the one whom the last command has erased */
+    char uploaders[IM_ERASURES_AT_ONCE][IM_FILE_PART]; /* of `uids`, in the stage of the files */
     struct wk_buf request, commands, resume;
-    struct wk_buf hidden; /* the last request of IM_CHAT_HIDE */
-    bool keeps_record;    /* retention.keepAbuseRecords */
+    struct wk_buf chat; /* the key of the previous message's channel */
+    bool keeps_record;  /* retention.keepAbuseRecords */
     uint32_t found;
     size_t scanned_bytes;
     int (*visit)(struct finding *f, const struct wk_browse_row *row);
 };
 
+/* Whether this user is being erased.  If so, the commands that follow are theirs. */
+static bool find_select(struct finding *f, wkim_slice uid)
+{
+    const wkim_slice *found = bsearch(&uid, f->uids, f->n_uids, sizeof(uid), wk_slice_order);
+
+    if (found)
+        f->uid = *found;
+    return found != NULL;
+}
+
 static void find_emit(struct finding *f, enum im_op op)
 {
+    if (!wk_slice_eq(f->told, f->uid)) {
+        wk_buf_u16(&f->commands, IM_ERASURE_FIND);
+        wk_buf_str(&f->commands, f->uid);
+        f->told = f->uid;
+    }
     wk_buf_u16(&f->commands, (uint16_t)op);
     wk_buf_str(&f->commands, wk_buf_slice(&f->request));
     f->commands.oom |= f->request.oom;
@@ -41,8 +61,8 @@ static void find_emit(struct finding *f, enum im_op op)
 /* The user on any list, and anybody on the user's own allow and deny lists. */
 static int find_member(struct finding *f, const struct wk_browse_row *row)
 {
-    if ((!wk_slice_eq(row->uid, f->uid) || (row->list == WK_LIST_DENY && f->keeps_record)) &&
-        !(row->channel.type == WKIM_CHANNEL_PERSON && wk_slice_eq(row->channel.id, f->uid)))
+    if (((row->list == WK_LIST_DENY && f->keeps_record) || !find_select(f, row->uid)) &&
+        !(row->channel.type == WKIM_CHANNEL_PERSON && find_select(f, row->channel.id)))
         return WKIM_OK;
     im_channel_key_encode(&f->request, row->channel.type, row->channel.id);
     wk_buf_u8(&f->request, row->list);
@@ -53,7 +73,7 @@ static int find_member(struct finding *f, const struct wk_browse_row *row)
     return WKIM_OK;
 }
 
-static int find_mute(struct finding *f, const struct wk_browse_row *row)
+static int find_mute_of_user(struct finding *f, const struct wk_browse_row *row)
 {
     struct wk_cursor key = wk_cursor(row->key);
     struct im_group_user r = { .uid = f->uid };
@@ -79,12 +99,23 @@ static int find_mute(struct finding *f, const struct wk_browse_row *row)
     return WKIM_OK;
 }
 
+static int find_mute(struct finding *f, const struct wk_browse_row *row)
+{
+    int rc = WKIM_OK;
+
+    for (size_t i = 0; rc == WKIM_OK && i < f->n_uids; i++) {
+        f->uid = f->uids[i];
+        rc = find_mute_of_user(f, row);
+    }
+    return rc;
+}
+
 static int find_update(struct finding *f, const struct wk_browse_row *row)
 {
     struct im_update u;
     const int rc = im_update_of_row(&u, row->table, row->key, row->u.record);
 
-    if (rc != WKIM_OK || !wk_slice_eq(u.uid, f->uid))
+    if (rc != WKIM_OK || !find_select(f, u.uid))
         return rc;
     if (row->table == IM_TABLE_RECEIPT)
         u.seq = 0;
@@ -97,12 +128,12 @@ static int find_update(struct finding *f, const struct wk_browse_row *row)
 /* Somebody else's message may name the user as its revoker. */
 static int find_revoker(struct finding *f, const struct wk_record *r)
 {
-    const struct im_update u = { .key = { r->channel_type, r->channel_id },
-                                 .uid = f->uid,
-                                 .seq = r->message_seq,
-                                 .now_ms = im_wall_ms(f->is->im) };
+    if (r->revoker.n && find_select(f, r->revoker)) {
+        const struct im_update u = { .key = { r->channel_type, r->channel_id },
+                                     .uid = f->uid,
+                                     .seq = r->message_seq,
+                                     .now_ms = im_wall_ms(f->is->im) };
 
-    if (wk_slice_eq(r->revoker, f->uid)) {
         im_update_encode(&f->request, &u);
         find_emit(f, IM_UPDATE_FORGET);
     }
@@ -111,23 +142,22 @@ static int find_revoker(struct finding *f, const struct wk_record *r)
 
 /* A channel whose id names the user needs no membership, so the next holder of the uid could read
  * it.  Its messages lead to it even if the user has no conversation there. */
-static void find_own_chat(struct finding *f, const struct wk_channel_key *key)
+static void find_own_chat(struct finding *f, const struct wk_browse_row *message)
 {
-    const wkim_channel_id id = im_key_id(key);
-    bool named = false;
+    const wkim_slice chat = wk_slice(message->key.p, message->key.n - sizeof(message->seq));
 
-    for (uint8_t i = 0; i < id.n_uids; i++)
-        named |= wk_slice_eq(id.uids[i], f->uid);
-    if (!named || id.command)
+    if (!f->chat.oom && wk_slice_eq(chat, wk_buf_slice(&f->chat)))
         return;
-    im_chat_hide_encode(&f->request, &(struct im_chat_hide){ .uid = f->uid, .key = *key });
-    if (!f->request.oom && wk_slice_eq(wk_buf_slice(&f->request), wk_buf_slice(&f->hidden))) {
-        wk_buf_clear(&f->request);
-        return;
+    wk_buf_clear(&f->chat);
+    wk_buf_bytes(&f->chat, chat.p, chat.n);
+    const wkim_channel_id id = im_key_id(&message->channel);
+    for (uint8_t i = 0; !id.command && i < id.n_uids; i++) {
+        if (!find_select(f, id.uids[i]))
+            continue;
+        im_chat_hide_encode(&f->request,
+                            &(struct im_chat_hide){ .uid = f->uid, .key = message->channel });
+        find_emit(f, IM_CHAT_HIDE);
     }
-    wk_buf_clear(&f->hidden);
-    wk_buf_bytes(&f->hidden, f->request.p, f->request.n);
-    find_emit(f, IM_CHAT_HIDE);
 }
 
 static int find_message(struct finding *f, const struct wk_browse_row *row)
@@ -137,8 +167,8 @@ static int find_message(struct finding *f, const struct wk_browse_row *row)
 
     if (wk_record_decode(&r, row->u.record) != WKIM_OK)
         return WKIM_ECORRUPT;
-    find_own_chat(f, &row->channel);
-    if (!wk_slice_eq(r.from_uid, f->uid))
+    find_own_chat(f, row);
+    if (!find_select(f, r.from_uid))
         return find_revoker(f, &r);
     const int rc = wk_channel_get(wk_slot_store(f->is->slot), wk_slot_id(f->is->slot),
                                   &row->channel, &channel);
@@ -169,7 +199,7 @@ static int find_lane(struct finding *f, const struct wk_browse_row *row)
 {
     struct im_lane_key k;
 
-    if (wk_slice_eq(im_lane_writer(row->u.record, row->table == IM_TABLE_CHUNK), f->uid) &&
+    if (find_select(f, im_lane_writer(row->u.record, row->table == IM_TABLE_CHUNK)) &&
         im_lane_key_decode(&k, row->key) == WKIM_OK)
         find_emit_lane(f, &k);
     return WKIM_OK;
@@ -177,7 +207,7 @@ static int find_lane(struct finding *f, const struct wk_browse_row *row)
 
 static int find_sent(struct finding *f, const struct wk_browse_row *row)
 {
-    if (!wk_slice_eq(row->uid, f->uid))
+    if (!find_select(f, row->uid))
         return WKIM_OK;
     wk_buf_str(&f->request, f->uid);
     im_channel_key_encode(&f->request, row->channel.type, row->channel.id);
@@ -236,9 +266,9 @@ static void find_profile(struct finding *f)
     find_emit(f, IM_PROFILE_FORGET);
 }
 
-static bool find_drops_report(const struct finding *f, wkim_slice sender, wkim_slice reporter)
+static bool find_drops_report(struct finding *f, wkim_slice sender, wkim_slice reporter)
 {
-    return !f->keeps_record && (wk_slice_eq(sender, f->uid) || wk_slice_eq(reporter, f->uid));
+    return !f->keeps_record && (find_select(f, sender) || find_select(f, reporter));
 }
 
 static int find_report(struct finding *f, const struct wk_browse_row *row)
@@ -275,7 +305,10 @@ static int find_file(struct finding *f, const struct wk_browse_row *row)
 
     if (!im_is_file_id(row->key) || im_file_parse(&file, row->u.record) != WKIM_OK)
         return WKIM_ECORRUPT;
-    if (file.state <= IM_FILE_ENDED && im_file_is_uploader(row->key, f->uid)) {
+    for (size_t i = 0; file.state <= IM_FILE_ENDED && i < f->n_uids; i++) {
+        if (memcmp(row->key.p, f->uploaders[i], IM_FILE_PART) != 0)
+            continue;
+        f->uid = f->uids[i];
         im_file_end_encode(&f->request, &(struct im_file_end){ .id = row->key, .erased = true });
         find_emit(f, IM_FILE_END);
     }
@@ -338,6 +371,8 @@ static int find_scan(struct finding *f, const struct rule *stage, wkim_slice pos
                                            .from = position };
 
     f->visit = stage->visit;
+    for (size_t i = 0; stage->table == IM_TABLE_FILE && i < f->n_uids; i++)
+        im_file_uploader_part(f->uploaders[i], f->uids[i]);
     f->keeps_record = im_deletion_of(&f->is->im->opt).retention.abuse_records;
     const int rc = wk_browse(wk_slot_store(f->is->slot), &range, find_row, f);
     /* The devices are the last stage that every feature level has. */
@@ -348,15 +383,32 @@ static int find_scan(struct finding *f, const struct rule *stage, wkim_slice pos
     return rc < 0 ? rc : WKIM_OK;
 }
 
-static void find_read(struct im_slot *is, struct wk_call *c)
+/* Returns the stage, or NULL if the request is invalid.  Everything borrows from the call. */
+static const struct rule *find_decode(struct finding *f, const struct wk_call *c,
+                                      wkim_slice *position)
 {
     struct wk_cursor in = wk_cursor(wk_blob_slice(c->in));
-    struct finding f = { .is = is, .uid = wk_cursor_str(&in) };
-    const struct rule *stage = find_stage(wk_cursor_u8(&in));
-    const wkim_slice position = wk_cursor_str(&in);
 
-    c->code =
-        in.bad || !wk_uid_fits(f.uid) || !stage ? WKIM_EPROTO : find_scan(&f, stage, position);
+    f->uid = f->told = f->uids[f->n_uids++] = wk_cursor_str(&in);
+    const struct rule *stage = find_stage(wk_cursor_u8(&in));
+    *position = wk_cursor_str(&in);
+    while (stage && !stage->own && wk_cursor_left(&in) && f->n_uids < IM_ERASURES_AT_ONCE)
+        f->uids[f->n_uids++] = wk_cursor_str(&in);
+    for (size_t i = 0; i < f->n_uids; i++)
+        in.bad |= !wk_uid_fits(f->uids[i]);
+    if (in.bad || wk_cursor_left(&in))
+        return NULL;
+    qsort(f->uids, f->n_uids, sizeof(*f->uids), wk_slice_order);
+    return stage;
+}
+
+static void find_read(struct im_slot *is, struct wk_call *c)
+{
+    struct finding f = { .is = is };
+    wkim_slice position;
+    const struct rule *stage = find_decode(&f, c, &position);
+
+    c->code = stage ? find_scan(&f, stage, position) : WKIM_EPROTO;
     if (c->code == WKIM_OK) {
         wk_buf_str(&c->out, wk_buf_slice(&f.resume));
         wk_buf_bytes(&c->out, f.commands.p, f.commands.n);
@@ -364,7 +416,7 @@ static void find_read(struct im_slot *is, struct wk_call *c)
     if (f.commands.oom || c->out.oom)
         c->code = WKIM_ENOMEM;
     wk_buf_fini(&f.resume);
-    wk_buf_fini(&f.hidden);
+    wk_buf_fini(&f.chat);
     wk_buf_fini(&f.request);
     wk_buf_fini(&f.commands);
 }
@@ -372,12 +424,17 @@ static void find_read(struct im_slot *is, struct wk_call *c)
 /* On the shard: the newest lanes are only in memory, and would be saved after the scan. */
 static void find_unsaved_lanes(struct im_slot *is, struct wk_call *c)
 {
-    struct wk_cursor in = wk_cursor(wk_blob_slice(c->in));
-    struct finding f = { .is = is, .uid = wk_cursor_str(&in) };
-    const struct rule *stage = find_stage(wk_cursor_u8(&in));
+    struct finding f = { .is = is };
+    wkim_slice position;
+    const struct rule *stage = find_decode(&f, c, &position);
 
     if (c->code == WKIM_OK && stage->table == IM_TABLE_LANE) {
-        im_events_visit_lanes_of(is, f.uid, find_emit_lane, &f);
+        if (f.n_uids > 1) /* The scan's commands may have ended with any of them. */
+            f.told = WK_LIT("");
+        for (size_t i = 0; i < f.n_uids; i++) {
+            f.uid = f.uids[i];
+            im_events_visit_lanes_of(is, f.uid, find_emit_lane, &f);
+        }
         wk_buf_bytes(&c->out, f.commands.p, f.commands.n);
         if (f.commands.oom || c->out.oom)
             c->code = WKIM_ENOMEM;

@@ -1,20 +1,32 @@
 #include "im/erasure/erasure.h"
 
+struct first {
+    struct wk_buf after, *uid;
+};
+
 static int task_take_first(void *arg, wkim_slice key, wkim_slice uid)
 {
-    struct wk_buf *out = arg;
+    struct first *f = arg;
 
-    (void)key;
-    wk_buf_bytes(out, uid.p, uid.n);
-    return out->oom ? WKIM_ENOMEM : 1;
+    wk_buf_bytes(&f->after, key.p, key.n);
+    wk_buf_u8(&f->after, 0);
+    wk_buf_bytes(f->uid, uid.p, uid.n);
+    return f->after.oom || f->uid->oom ? WKIM_ENOMEM : 1;
 }
 
-int im_erasure_next(struct wk_store *store, wkim_slice from, struct wk_buf *uid)
+int im_erasure_next(struct wk_store *store, struct wk_buf *from, struct wk_buf *uid)
 {
+    struct first f = { .after = WK_BUF_INIT, .uid = uid };
     const int rc = wk_row_scan(store, IM_ERASURE_SLOT, IM_TABLE_ERASURE_QUEUE, wk_slice(NULL, 0),
-                               from, task_take_first, uid);
+                               wk_buf_slice(from), task_take_first, &f);
 
-    return rc < 0 ? rc : WKIM_OK;
+    if (rc != 1) {
+        wk_buf_fini(&f.after);
+        return rc == WKIM_OK ? WKIM_ENOTFOUND : rc;
+    }
+    wk_buf_fini(from);
+    *from = f.after;
+    return WKIM_OK;
 }
 
 static int task_write(struct im_slot *is, struct wk_txn *txn, wkim_slice uid,

@@ -186,9 +186,10 @@ static uint64_t account_tidy_pause_ms(const struct im_account *a, bool tidied, s
     return TIDY_PAUSE_MS + awake * TIDY_PAUSE_ROW_MS;
 }
 
-static void account_tidy_if_due(const struct im_account *a, size_t awake)
+void im_account_tidy_if_due(const struct im_account *a)
 {
     struct im_slot *is = a->is;
+    const size_t awake = a->n_awake;
     const bool knows_awake = a->whole || a->held[IM_ORDER_NEWEST];
 
     if ((knows_awake && awake <= im_account_awake_max(is->im)) || im_shard_of(is)->tidying)
@@ -406,14 +407,14 @@ static void account_survey(struct im_account *a)
     struct wk_cursor c = wk_cursor(wk_buf_slice(&a->rows));
     struct wk_row_conversation row;
     wkim_slice name;
-    size_t awake = 0;
 
     for (; im_account_row_next(&c, &name, &row); a->n_rows++) {
-        awake += !a->indexed || row.dormancy.state == IM_AWAKE;
+        a->n_awake += !a->indexed || row.dormancy.state == IM_AWAKE;
         a->has_extra |= row.has_extra;
     }
-    account_tidy_if_due(a, awake);
-    a->indexed &= !a->whole || a->n_rows - awake > IM_ACCOUNT_SMALL / 2;
+    if (!a->defers_tidying)
+        im_account_tidy_if_due(a);
+    a->indexed &= !a->whole || a->n_rows - a->n_awake > IM_ACCOUNT_SMALL / 2;
 }
 
 static void account_name_wakes(const struct opening *o)

@@ -12,16 +12,17 @@
  * awake rows, or as many dormant ones.  Its rows then become dormant without a day of idleness. */
 #define IM_ACCOUNT_CROWDED 1024
 
-/* Zeros, the uid, and perhaps polled_ms. */
+/* Zeros, the uid, and perhaps polled_ms or defers_tidying. */
 struct im_account {
     wkim_slice uid; /* borrowed */
     struct im_slot *is;
-    uint64_t polled_ms; /* if not 0, the cache should hold the rows that have changed since then */
-    bool whole;         /* `rows` has them all, so that reads need no reader thread */
-    bool has_extra;     /* ... except for the `extra` of some */
-    bool indexed;       /* dormant rows can be left out */
-    struct wk_buf rows; /* (str name, struct wk_row_conversation)*, sorted */
-    size_t n_rows;
+    uint64_t polled_ms;  /* if not 0, the cache should hold the rows that have changed since then */
+    bool defers_tidying; /* Opening it starts no pass; im_account_tidy_if_due may follow. */
+    bool whole;          /* `rows` has them all, so that reads need no reader thread */
+    bool has_extra;      /* ... except for the `extra` of some */
+    bool indexed;        /* dormant rows can be left out */
+    struct wk_buf rows;  /* (str name, struct wk_row_conversation)*, sorted */
+    size_t n_rows, n_awake;
     /* Without `whole`, `rows` has each order from this position up.  0: not all of it. */
     uint64_t held[IM_ORDERS];
     struct im_counted counted; /* of a total, without `whole` */
@@ -47,6 +48,8 @@ void im_account_read(const struct im_account *a, struct wk_call *c, bool needs_s
                      im_read_fn read, im_read_fn after);
 /* How many rows may be awake before idle ones are made dormant. */
 size_t im_account_awake_max(const struct im *im);
+/* Starts a pass of tidying for an open account, if it has enough awake rows. */
+void im_account_tidy_if_due(const struct im_account *a);
 /* A pass of tidying has ended, and every slot has answered its last step. */
 void im_account_tidied(struct im_slot *is, wkim_slice uid);
 /* For apply.  row NULL: it is deleted.  key NULL: the head of the index has changed. */

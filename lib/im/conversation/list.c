@@ -202,8 +202,23 @@ static void list_done(struct im_conv_view *v)
     list_free(WK_CONTAINER(v, struct list, view));
 }
 
+/* Tidying costs as much as the whole account, and spares a first page only the rows that it does
+ * not show. */
+static void list_tidy_if_useful(const struct list *l)
+{
+    const struct im_conv_view *v = &l->view;
+    size_t shown = 0;
+
+    for (size_t i = 0; i < v->n; i++)
+        shown += list_state_of(l, &v->items[i]) != 0;
+    if (shown < v->n)
+        im_account_tidy_if_due(&v->account);
+}
+
 static void list_asked(struct im_conv_view *v)
 {
+    if (v->rc == WKIM_OK && v->account.defers_tidying)
+        list_tidy_if_useful(WK_CONTAINER(v, struct list, view));
     im_conv_view_answer(v, list_encode, list_done);
 }
 
@@ -265,6 +280,8 @@ enum wk_call_result im_conv_list_handle(struct im_slot *is, struct wk_call *c)
     c->code = list_decode(l, wk_blob_slice(c->in));
     if (c->code == WKIM_OK && !l->n_named) {
         l->view.account.polled_ms = l->after.id.n ? 0 : l->view.since_ms;
+        l->view.account.defers_tidying =
+            !l->after.id.n && !l->view.since_ms && !is->im->opt.eager_dormancy;
         im_conv_view_open(&l->view, list_opened);
         return WK_CALL_PENDING;
     }

@@ -29,7 +29,9 @@ void im_account_fini(struct im_account *a)
     im_counted_fini(&a->counted);
     wk_buf_fini(&a->named);
     wk_buf_fini(&a->after);
-    *a = (struct im_account){ .uid = a->uid, .polled_ms = a->polled_ms };
+    *a = (struct im_account){ .uid = a->uid,
+                              .polled_ms = a->polled_ms,
+                              .defers_tidying = a->defers_tidying };
 }
 
 void im_account_name(struct im_account *a, const struct wk_channel_key *key)

@@ -397,6 +397,34 @@ class Strangers(Servers):
         self.call("/channel/subscriber_remove", channel_id="order", channel_type=2, subscribers=["user"])
         self.assertEqual(self.named(people, channels=[{"channel_id": "order", "channel_type": 2}]), people[:2])
 
+    def test_many_names_in_many_chats_follow_the_same_rule(self) -> None:
+        """With these numbers, shared groups are found from the others' lists, and short lists and histories are scanned."""
+        self.open({"cluster": {"slotCount": 4}})
+        members, strangers = ([f"{kind}{i}" for i in range(24)] for kind in ("member", "stranger"))
+        writers = ["in-short", "in-long", "of-deleted", "has-left"]
+        unlisted, hidden = "unlisted", ["removed", "listener", "pretender"]
+        self.name(*members, *strangers, *writers, unlisted, *hidden)
+        for i, member in enumerate(members):
+            self.call("/channel", channel_id=f"g{i // 2 * 2}" if i < 4 else f"g{i}", channel_type=2, subscribers=["user", member])
+        self.call("/channel", channel_id="theirs", channel_type=2, subscribers=strangers + members)
+        self.call("/channel", channel_id="news", channel_type=6, subscribers=["user", "listener"])
+        self.call("/channel/subscriber_add", channel_id="g4", channel_type=2, subscribers=["removed", "has-left", unlisted])
+        self.write("has-left", "g4", 2)
+        self.call("/channel/subscriber_remove", channel_id="g4", channel_type=2, subscribers=["removed", "has-left"])
+        self.call("/conversations/delete", uid=unlisted, channel_id="g4", channel_type=2)
+        self.call("/conversations/setUnread", uid="pretender", channel_id="g5", channel_type=2, unread=1, enforce=False)
+        self.write("in-short", "g5", 2)
+        for sender in ["member6"] * 40 + ["in-long"]:
+            self.write(sender, "g6", 2)
+        for sender in "of-deleted", "member7":
+            self.write(sender, "g7", 2)
+        self.call("/messages/retention", channel_id="g7", channel_type=2, through_seq=1)
+        seen = [*members, *writers, unlisted]
+        self.assertEqual(self.named(strangers + seen + hidden), seen)
+        self.assertEqual(self.named(members), members)
+        self.call("/channel/blacklist_add", channel_id="g9", channel_type=2, uids=["user"])
+        self.assertEqual(self.named(members + strangers), members[:9] + members[10:])
+
     def test_users_see_the_members_that_a_data_source_names(self) -> None:
         source, lists = data_source(self)
         lists.update({("getSubscribers", "order"): ["user", "member"], ("getSubscribers", "other"): ["stranger"]})

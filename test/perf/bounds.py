@@ -4,6 +4,7 @@ import base64
 import concurrent.futures
 import contextlib
 import functools
+import json
 import os
 import pathlib
 import statistics
@@ -13,6 +14,8 @@ from typing import Any
 
 from programs import Api, Failed, LimitedNode, Node, Wkim
 
+from receiver import Endpoint  # programs.py has put test/api on the path
+
 SETTINGS = {"storage.sync": "false", "clientApi.addr": "", "clientApi.requestsPerSecond": 0,
             "clientApi.selfService": "true", "managerToken": "back-end",
             "cluster.slotCount": 4}
@@ -20,6 +23,11 @@ FEW, MANY = 400, 4000  # a group has room for about 5,000 UUIDs
 LIST_RATIO_MAX, THREAD_RATIO_MAX, BATCHES_MIB_MAX = 15, 3, 64
 POLL_RATIO_MAX = 2
 LISTINGS = 10
+FIRST_PAGE_RATIO_MAX = 3
+BUSY_ERASURE_RATIO_MAX, QUEUED_ERASURES_RATIO_MAX = 1.5, 2
+ERASURE_CHATS = 20000
+NAMES, NAMES_RATIO_MAX, STRANGERS_RATIO_MAX = 200, 3, 3
+REMINDING_RATIO_MAX = 1.1
 
 Body = dict[str, Any]
 Figure = tuple[str, float, float]  # its name, its value, and the most that is allowed
@@ -239,4 +247,115 @@ def polls(folder: pathlib.Path) -> Iterator[Figure]:
         server.stop()
 
 
-ROWS = {"chats": many_chats, "polls": polls, "lists": lists, "expired": expired_replies, "batches": oversized_batches}
+def first_page(folder: pathlib.Path) -> Iterator[Figure]:
+    """The first 20 of the chats that one /message/sendbatch has made: the first reads with all that they start, and later ones."""
+    server = Wkim(folder, "first_page", node=LimitedNode, settings={**SETTINGS, "cluster.slotCount": 64})
+    rig, sizes = Rig(server.nodes[0]), (500, 5000)
+    pages: dict[int, list[str]] = {}
+
+    def read(chats: int) -> None:
+        page = rig.api.post("/conversation/list", {"uid": f"shop{chats}", "enforce": True, "limit": 20})
+        ids = [row["channel_id"] for row in page["conversations"]]
+        if len(ids) != 20 or ids != pages.setdefault(chats, ids):
+            raise Failed(f"the first page of {chats} chats is {ids}")
+
+    def cost(chats: int) -> float:
+        time.sleep(0.05)
+        return rig.cpu_s(functools.partial(read, chats), 3) / 3
+
+    for chats in sizes:
+        rig.api.send_batch(f"shop{chats}", [f"r{i:04}" for i in range(chats)], b"hi")
+    time.sleep(1)
+    cold = [rig.cpu_s(functools.partial(cost, chats), 20) for chats in sizes]
+    yield "first_reads_ratio", cold[1] / cold[0], FIRST_PAGE_RATIO_MAX
+    rounds = [[cost(chats) for chats in sizes] for _ in range(40)]
+    few, many = map(statistics.median, zip(*rounds, strict=True))
+    print(f"a first page: {1000 * few:.2f} ms with 500 chats, {1000 * many:.2f} ms with 5,000", flush=True)
+    yield "first_page_ratio", many / few, FIRST_PAGE_RATIO_MAX
+    server.stop()
+
+
+def erasure_cost(node: Node, uids: list[str]) -> float:
+    """The CPU time to erase users who have one message each, less what the node takes at rest in that time."""
+    api, manager = Api(node.http, "back-end"), Api(node.manager, "back-end")
+    for uid in uids:
+        api.send_batch(uid, ["r1"], b"hi")
+    time.sleep(1)
+    began, cpu = time.monotonic(), node.cpu_s()
+    time.sleep(1)
+    at_rest = (node.cpu_s() - cpu) / (time.monotonic() - began)
+    began, cpu = time.monotonic(), node.cpu_s()
+    for uid in uids:
+        manager.request("POST", "/manager/v1/user/erase", json.dumps({"uid": uid}).encode(), status=202)
+    for uid in uids:
+        while (task := json.loads(manager.request("GET", f"/manager/v1/user/erase?uid={uid}")))["state"] != "done":
+            if time.monotonic() > began + 300:
+                raise Failed(f"the erasure of {uid} does not end: {task}")
+            time.sleep(0.1)
+        if task["messages"] != 1:
+            raise Failed(f"the erasure of {uid} has removed {task['messages']} messages")
+    return float(node.cpu_s() - cpu - at_rest * (time.monotonic() - began))
+
+
+def erasures(folder: pathlib.Path) -> Iterator[Figure]:
+    """Beside chats whose rows are still in memory, and after a restart. With one writer, senders' rows are in a hash table."""
+    server = Wkim(folder, "erasures", node=LimitedNode,
+                  settings={**SETTINGS, "cluster.slotCount": 64, "storage.writeThreads": 1, "limits.shards": 1})
+    node = server.nodes[0]
+    api = Api(node.http, "back-end")
+    for i in range(ERASURE_CHATS // 100):
+        api.send_batch(f"s{i}", [f"r{(7 * i + k) % 2000}" for k in range(100)], b"hi")
+    busy = erasure_cost(node, ["ann"])
+    queued = erasure_cost(node, [f"queued{i}" for i in range(10)])
+    node.stop()
+    node.start()
+    node.wait(60)
+    restarted = erasure_cost(node, ["ben"])
+    print(f"an erasure: {busy:.2f} s on the running node, {restarted:.2f} s after a restart; ten: {queued:.2f} s", flush=True)
+    yield "busy_erasure_ratio", busy / restarted, BUSY_ERASURE_RATIO_MAX
+    yield "queued_erasures_ratio", queued / busy, QUEUED_ERASURES_RATIO_MAX
+    server.stop()
+
+
+def names(folder: pathlib.Path) -> Iterator[Figure]:
+    """With clients.startChats off, the names of the people in a user's groups, and of strangers. Each group has a message."""
+    server = Wkim(folder, "names", node=LimitedNode, settings={**SETTINGS, "cluster.slotCount": 64, "clients.startChats": "false"})
+    rig = Rig(server.nodes[0])
+    members, strangers = ([f"{kind}{i}" for i in range(NAMES)] for kind in ("member", "stranger"))
+    for uid in members + strangers:
+        rig.api.post("/profile/set", {"uid": uid, "name": uid})
+
+    def cost(uids: list[str], expected: int) -> float:
+        def read() -> None:
+            if (named := sum(bool(row["name"]) for row in rig.ann.post("/profiles", {"uids": uids})["users"])) != expected:
+                raise Failed(f"{named} users have a name, not {expected}")
+        return statistics.median(rig.cpu_s(read) for _ in range(5))
+
+    costs = []
+    for chats in NAMES, 10 * NAMES:
+        for i in range(rig.channels, chats):
+            rig.send(rig.channel([f"member{i}"]), b"hi")
+        costs.append((cost(members, NAMES), cost(strangers, 0), cost(strangers[:NAMES // 10], 0)))
+        print("{} chats: {:.0f} ms for 200 members, {:.0f} ms for 200 strangers, {:.0f} ms for 20".format(
+            chats, *(1000 * seconds for seconds in costs[-1])), flush=True)
+    yield "members_by_chats_ratio", costs[1][0] / costs[0][0], NAMES_RATIO_MAX
+    yield "strangers_by_names_ratio", costs[1][1] / costs[1][2], STRANGERS_RATIO_MAX
+    server.stop()
+
+
+def reminding(folder: pathlib.Path) -> Iterator[Figure]:
+    """The CPU time of a direct message at the peak rate, with webhook.unreadAfter and without. Nobody reads, and checks are due."""
+    with contextlib.closing(Endpoint(lambda *_: (200, {}, b"{}"))) as endpoint:
+        common = {"storage.sync": "false", "webhook.httpAddr": endpoint.url, "webhook.focusEvents": "msg.unread"}
+        servers = [Wkim(folder, f"reminding{i}", settings={**common, **more}) for i, more in enumerate(({}, {"webhook.unreadAfter": "2s"}))]
+        reports = [[server.load("pairs", 4, "--pairs", 20, "--window", 16, "--drain", 60) for server in servers] for _ in range(3)]
+        off, on = (statistics.median(1e6 * report["server_cores"] / report["acks_per_s"] for report in side)
+                   for side in zip(*reports, strict=True))
+        print(f"a message at the peak: {off:.1f} us without reminders, {on:.1f} us with them", flush=True)
+        yield "reminding_ratio", on / off, REMINDING_RATIO_MAX
+        for server in servers:
+            server.stop()
+
+
+ROWS = {"chats": many_chats, "polls": polls, "first_page": first_page, "lists": lists, "expired": expired_replies,
+        "batches": oversized_batches, "erasures": erasures, "names": names, "reminding": reminding}

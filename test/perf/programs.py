@@ -91,11 +91,11 @@ class Api:
         self.connection = http.client.HTTPConnection("127.0.0.1", port, timeout=60)
         self.headers = {"Content-Type": "application/json", **({"token": token} if token else {})}
 
-    def request(self, method, path, body=None):
+    def request(self, method, path, body=None, status=200):
         self.connection.request(method, path, body, self.headers)
         response = self.connection.getresponse()
         text = response.read()
-        if response.status != 200:
+        if response.status != status:
             raise Failed("%s %s: %d %s" % (method, path, response.status, text[:300]))
         return text
 

@@ -85,6 +85,8 @@ struct im_channel {
     uint64_t sent_seq;
     struct wk_list sent_link;    /* im_slot.sent, exactly while sent_uid counts */
     uint64_t marked;             /* the generation of its last mark (channel/due.h) */
+    uint64_t reminds_ms;         /* It has a row for the period that ends then (remind/README). */
+    uint32_t reminds_seq;        /* the low bits of last_seq when a row was last proposed */
     uint32_t skipped;            /* at least so many sequence numbers (skipped.h) */
     uint32_t hurried;            /* It has gone first in the pass of this generation (heal.c). */
     uint32_t weight;             /* its part of im_slot.lru_weight; 0: it is in no slot */

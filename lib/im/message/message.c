@@ -27,6 +27,7 @@
 #define IM_SEND_ANSWERED 0x80 /* stage of a call whose message is not stored (again) */
 /* The search for a repeat ends behind so many bytes of other messages with its client_msg_no.  What
  * is not found is stored, so a long message is read in vain a few times at most. */
+#define REMIND_RENEWAL_MESSAGES 128
 #define COMPARED_BYTES 65536u
 #define COMPARED_PAYLOADS 16u /* and so many times its own payload */
 
@@ -252,13 +253,18 @@ static bool message_calls_for_attention(const struct wk_record *r)
            r->channel_type != WKIM_CHANNEL_LIVE && r->channel_type != WKIM_CHANNEL_AGENT;
 }
 
-/* Puts the channel into the queue of reminders (remind/README), in the log entry of the message. */
-static void message_remind_later(struct im_slot *is, const struct im_channel *ch)
+/* Puts the channel into the queue of reminders (remind/README), in the log entry of the message.
+ * A row that is there already is only renewed now and then, to keep the scan of its check short. */
+static void message_remind_later(struct im_slot *is, struct im_channel *ch)
 {
     const uint64_t period_ms = im_remind_period_ms(is->im->opt.unread_after_ms);
     const uint64_t since_ms = wk_slot_shard(is->slot)->wall_ms / period_ms * period_ms;
     struct wk_buf in = WK_BUF_INIT;
 
+    if (ch->reminds_ms == since_ms + period_ms &&
+        (uint32_t)ch->last_seq - ch->reminds_seq < REMIND_RENEWAL_MESSAGES)
+        return;
+    ch->reminds_seq = (uint32_t)ch->last_seq;
     im_remind_period_encode(&in, &(struct im_remind_period){ .until_ms = since_ms + period_ms,
                                                              .key = im_channel_key(ch),
                                                              .since_ms = since_ms,
@@ -290,7 +296,7 @@ static bool message_open_stream(struct im_slot *is, const struct wk_record *r, b
     return opened && row.push;
 }
 
-static void message_mark(struct im_slot *is, const struct im_channel *ch, uint8_t *request,
+static void message_mark(struct im_slot *is, struct im_channel *ch, uint8_t *request,
                          const struct im_send_head *h, const struct wk_record *r,
                          const struct im_known *known)
 {

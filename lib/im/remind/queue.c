@@ -1,6 +1,7 @@
 /* The queue of periods in which a channel got messages: its rows, and which of them are due. */
 #include "im/remind/queue.h"
 #include <sys/param.h>
+#include "im/channel/channel.h"
 #include "im/remind/remind.h"
 
 #define BATCH_ROWS 32
@@ -28,6 +29,9 @@ static int queue_write(struct im_slot *is, struct wk_txn *txn, const struct im_r
     else if (rc == WKIM_OK)
         wk_row_delete(txn, wk_slot_id(is->slot), IM_TABLE_REMIND_QUEUE, wk_buf_slice(&key));
     wk_buf_fini(&key);
+    struct im_channel *ch = rc == WKIM_OK ? im_channel_peek(is, &p->key) : NULL;
+    if (ch && (value.n || ch->reminds_ms == p->until_ms))
+        ch->reminds_ms = value.n ? p->until_ms : 0;
     return rc;
 }
 

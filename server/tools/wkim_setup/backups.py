@@ -20,7 +20,7 @@ import time
 from collections.abc import Iterator
 from pathlib import Path
 
-from . import bundle, changes, checks, node, proxy, system
+from . import bundle, caddyfile, changes, checks, node, system
 from .bundle import Bundle, File
 from .config import Config
 from .layout import LOCAL_UNITS, STATE_DIR, Layout
@@ -128,13 +128,14 @@ def save_settings(layout: Layout, state: State) -> None:
     if not state.backups:
         raise Failure("wkim-setup has set up no backups on this machine")
     volume = Path(state.backups)
+    checks.is_mounted(volume)  # The folder below the mount point may have such a name too.
     if not (volume / "wkim").is_dir():
         raise Failure(f"there is no folder {volume}/wkim. Mount the backup volume")
     check_owner(layout, state, volume)
     system.run(layout.server, "check-config", "-c", layout.config)  # A broken file must not replace the saved one.
     saved = Bundle(state)
     own_units = [LOCAL_UNITS / f"{name}.d" for name in layout.units]
-    for path in (layout.config_dir, ENVIRONMENT, *own_units, *map(Path, state.written), *([proxy.FOLDER] if state.proxy else [])):
+    for path in (layout.config_dir, ENVIRONMENT, *own_units, *map(Path, state.written), *([caddyfile.FOLDER] if state.proxy else [])):
         saved.add(path)
     # Another machine may have another kind of installation, so it makes its own units.
     for path in (*(LOCAL_UNITS / name for name in layout.units), node.RESTORE_GATE, NIGHTLY_PATH, TIMER_PATH):

@@ -150,7 +150,7 @@ def prove_same_folder(plan: Plan, config: Config, folder: Path) -> None:
     client = probe.client_api(f"http://{writer}:{CLIENT_API_PORT}", JOIN_UID, plan.brought.extras["token"].decode())
     content = secrets.token_hex(16)
     try:
-        file_id = probe.upload(client, JOIN_UID, content.encode(), config.get("files.publicUrl"))
+        file_id = probe.upload(client, JOIN_UID, content.encode(), is_in_folder=True)
     except Failure as error:
         raise Failure(f"{error}\nThe node at {writer} must be running and reachable. A file from `wkim-setup grow` admits new "
                       "machines for a week, or until that command runs again") from None

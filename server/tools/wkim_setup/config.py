@@ -7,7 +7,6 @@ what was intended and nothing else.
 from __future__ import annotations
 
 import json
-import subprocess
 import tempfile
 from dataclasses import dataclass
 from pathlib import Path
@@ -18,6 +17,7 @@ from .layout import ROOT_DIR, Layout
 from .state import LOCAL_API, State
 
 TCP_PORT, WEBSOCKET_PORT, API_PORT, MANAGER_PORT, CLIENT_API_PORT, CLUSTER_PORT = 5100, 5200, 5001, 5300, 5400, 11110
+OWN_PROXY = "127.0.0.1:443"
 
 
 def wanted_keys(layout: Layout, state: State) -> dict[str, Any]:
@@ -41,6 +41,10 @@ def wanted_keys(layout: Layout, state: State) -> dict[str, Any]:
     }
     if state.rehearsal:  # The name leads to the original.
         del keys["external.wssAddr"], keys["files.publicUrl"]
+    elif state.proxy or state.watched:
+        keys["external.watchUrl"] = f"https://{state.name}/im"
+        if state.proxy or "proxy" in state.watched:
+            keys["external.proxyAddr"] = OWN_PROXY
     if state.nodes:
         keys.update({
             "cluster.addr": f"tcp://{host}:{CLUSTER_PORT}",

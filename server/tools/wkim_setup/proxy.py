@@ -10,19 +10,12 @@ from __future__ import annotations
 import contextlib
 import re
 import socket
-from pathlib import Path
 
-from . import checks, system
-from .bundle import File
+from . import caddyfile, checks, system
 from .config import API_PORT, CLIENT_API_PORT, WEBSOCKET_PORT, Config
 from .plan import Plan
 from .state import State
 
-SERVICE = "caddy.service"
-FOLDER = Path("/etc/caddy")
-MAIN = FOLDER / "Caddyfile"
-SITE = FOLDER / "wkim.caddy"
-IMPORT = f"import {SITE}"
 EXAMPLE = "chat.example.com {\n"
 
 CHALLENGES = """
@@ -137,7 +130,7 @@ def remind_of_records(plan: Plan) -> None:
 
 def plan_proxy(plan: Plan, config: Config) -> None:
     state = plan.state
-    checks.ports_are_free([80, 443], SERVICE, "" if state.nodes else ", or give --no-proxy to use a proxy of your own")
+    checks.ports_are_free([80, 443], caddyfile.SERVICE, "" if state.nodes else ", or give --no-proxy to use a proxy of your own")
     if state.backends:
         check_api(state, config)
         plan.closing.append(f"Your back-end reaches the HTTP API at https://{state.name}/api from {', '.join(state.backends)}, "
@@ -145,12 +138,4 @@ def plan_proxy(plan: Plan, config: Config) -> None:
     if state.nodes:
         remind_of_records(plan)
     text = site((plan.layout.share / "Caddyfile").read_text(), state)
-    plan.file(SITE, File(text.encode(), 0o644), SERVICE)
-    # The site has a file of its own, so that the main file is free for the operator's other sites.
-    present = (system.read(MAIN) or b"").decode(errors="replace")
-    if re.search(rf"(?m)^\s*import\s+({FOLDER}/)?{re.escape(SITE.name)}\s*$", present):
-        plan.planned.add(MAIN)
-    else:
-        main = plan.brought.files.get(MAIN) or File(f"{IMPORT}\n\n# Add your other sites below.\n".encode(), 0o644)
-        plan.file(MAIN, main, SERVICE, f"Add the line `{IMPORT}` to it, or give --no-proxy")
-    plan.service(SERVICE, "reload-or-restart")
+    caddyfile.plan_caddy(plan, text.encode())

@@ -18,7 +18,7 @@ import shutil
 import socket
 from pathlib import Path
 
-from . import backups, bundle, certificates, checks, cluster, node, proxy, server, system
+from . import backups, bundle, caddyfile, certificates, checks, cluster, node, server, system
 from .config import CLUSTER_PORT, Config
 from .plan import Phase, Plan
 from .system import Failure
@@ -72,8 +72,8 @@ def take_place(plan: Plan, volume: Path, address: str) -> None:
     if brought.state.address != address:
         own = backups.machine_settings(volume, address)
         sites = bundle.read(own, plan.layout).files if own.exists() else {}
-        brought.files = {path: file for path, file in brought.files.items() if not path.is_relative_to(proxy.FOLDER)}
-        brought.files.update({path: file for path, file in sites.items() if path.is_relative_to(proxy.FOLDER) and path != proxy.SITE})
+        brought.files = {path: file for path, file in brought.files.items() if not path.is_relative_to(caddyfile.FOLDER)}
+        brought.files.update({path: file for path, file in sites.items() if path.is_relative_to(caddyfile.FOLDER) and path != caddyfile.SITE})
     if certificates.AUTHORITY_KEY not in brought.files:
         raise Failure(f"the settings in {volume} lack {certificates.AUTHORITY_KEY}. Use `wkim-setup grow` and `join` instead")
     authority, issued = certificates.issue(brought.files[certificates.AUTHORITY_KEY].content, [address])

@@ -6,14 +6,12 @@ import argparse
 import secrets
 from pathlib import Path
 
-from . import alerts, app_key, backups, certificates, checks, node, probe, proxy, system
+from . import alerts, app_key, backups, caddyfile, certificates, checks, node, proxy, public, system
 from .arguments import OLD_KEY
-from .config import CLIENT_API_PORT, WEBSOCKET_PORT, Config
+from .config import Config
 from .plan import Phase, Plan
 from .state import State
 from .system import Failure
-
-PUBLIC_SECONDS = 120
 
 
 def plan_packages(plan: Plan) -> None:
@@ -24,39 +22,13 @@ def plan_packages(plan: Plan) -> None:
         plan.add(Phase.PREPARE, f"install with apt: {', '.join(missing)}", lambda: system.install(missing))
 
 
-def plan_public_test(plan: Plan, config: Config) -> None:
-    name = plan.state.name
-
-    # Caddy may still be getting its certificate, or finding out which nodes are ready.
-    def obstacle() -> str:
-        if reason := probe.obstacle(f"https://{name}/im/readyz"):
-            return (f"{reason}\nThe name must lead to this machine, and the firewall must admit the ports 80 and 443. "
-                    "`journalctl -u caddy` says whether Caddy has its certificate.")
-        try:
-            probe.pass_through_public_address(name, config)
-        except Failure as error:
-            return f"{error}\nDoes the name still lead to another server?"
-        return probe.obstacle(f"https://{name}/im/chat/embed.js") if config.get("clientApi.page") == "true" else ""
-
-    def test() -> None:
-        try:
-            system.wait(f"https://{name}", PUBLIC_SECONDS, obstacle)
-        except Failure:
-            # After a failure, Caddy waits ever longer before it asks for a certificate again. A reload ends that wait.
-            if plan.state.proxy and probe.obstacle(f"https://{name}/im/readyz"):
-                plan.state.stale.append(proxy.SERVICE)
-                plan.state.save()
-            raise
-
-    plan.add(Phase.FINISH, f"send a message and a file through https://{name}", test)
-
-
 def plan_machine(plan: Plan, receivers: Path | None = None, begins_backups: bool = False) -> Config:
     state = plan.state
     checks.name_resolves(state.name)
     if not (plan.layout.share / "chatdemo").is_dir():
         raise Failure("this installation lacks the chat's pages. Install Node.js 18 or later, and repeat `make install`")
     plan_packages(plan)
+    is_served = state.proxy or public.find_operators_proxy(state)
     config = node.plan_node(plan)
     node.plan_start(plan, config)
     backups.plan_backups(plan, config, begins_backups)
@@ -64,16 +36,9 @@ def plan_machine(plan: Plan, receivers: Path | None = None, begins_backups: bool
         alerts.plan_alerts(plan, receivers)
     if state.proxy:
         proxy.plan_proxy(plan, config)
-    elif plan.owns(proxy.SITE):
-        plan.notes.append(f"Caddy and {proxy.SITE} stay as they are, and are yours to change or remove.")
-    # With the operator's proxy, the test runs as soon as that answers.
-    if state.proxy or not probe.obstacle(f"https://{state.name}/im/readyz"):
-        plan_public_test(plan, config)
-        plan.closing.append(f"A message and a file have passed through https://{state.name}.")
-    else:
-        websockets, apis = (", ".join(f"{host}:{port}" for host in state.hosts) for port in (WEBSOCKET_PORT, CLIENT_API_PORT))
-        plan.closing.append(f"The chat is not public yet. Let your proxy send https://{state.name}/ws to {websockets}, and "
-                            f"/im/ to {apis}.\nThen run `wkim-setup` again, which tests it.")
+    elif plan.owns(caddyfile.SITE):
+        plan.notes.append(f"Caddy and {caddyfile.SITE} stay as they are, and are yours to change or remove.")
+    public.plan_test(plan, config, is_served)
     remind_of_old_things(plan)
     return config
 

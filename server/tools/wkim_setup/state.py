@@ -33,6 +33,8 @@ class State:
     backends: list[str] = field(default_factory=list)
     backups: str = ""
     proxy: bool = True
+    # How this machine has reached the operator's own proxy: by "name", and as its local "proxy". The verdict watches those.
+    watched: list[str] = field(default_factory=list)
     alerts: bool = False
     # The machine has a trial copy of the server, without its name, backups and alerts.
     rehearsal: bool = False
@@ -98,7 +100,7 @@ class State:
         return json.dumps(fields, indent=1).encode() + b"\n"
 
     def for_another_machine(self) -> State:
-        return dataclasses.replace(self, written={}, stale=[], restore={}, unfinished=[], new_key="", running={})
+        return dataclasses.replace(self, written={}, stale=[], watched=[], restore={}, unfinished=[], new_key="", running={})
 
     def save(self) -> None:
         STATE_DIR.mkdir(mode=0o700, exist_ok=True)

@@ -6,6 +6,7 @@ import fcntl
 import grp
 import os
 import pwd
+import re
 import shlex
 import subprocess
 import time
@@ -13,27 +14,34 @@ from collections.abc import Callable
 from pathlib import Path
 
 USER = "wkim"
+APT_SECONDS = 30 * 60
+LOCKED = re.compile(r"Could not get lock|locked by another process")
 
 
 class Failure(Exception):
     """Ends the command. Its text names the cause, and what to do."""
 
 
-def attempt(*words: object, as_user: bool = False, show: bool = False) -> subprocess.CompletedProcess[str]:
+def attempt(*words: object, as_user: bool = False, show: bool = False,
+            variables: dict[str, str] | None = None) -> subprocess.CompletedProcess[str]:
     # The service does not have the caller's WK_ variables, so they must not reach the server's commands.
     env = {name: value for name, value in os.environ.items() if not name.startswith("WK_")}
     env.update(DEBIAN_FRONTEND="noninteractive", PATH=env.get("PATH", "/usr/bin:/bin") + ":/usr/sbin:/sbin")
+    env.update(variables or {})
     user = pwd.getpwnam(USER if as_user else "root")
     return subprocess.run([str(word) for word in words], stdin=subprocess.DEVNULL, stderr=subprocess.STDOUT,
                           stdout=None if show else subprocess.PIPE, text=True, errors="replace", env=env, cwd="/",
                           user=user.pw_uid, group=user.pw_gid, extra_groups=[], close_fds=False, check=False)
 
 
-def run(*words: object, as_user: bool = False, show: bool = False) -> str:
-    result = attempt(*words, as_user=as_user, show=show)
+def output_of(result: subprocess.CompletedProcess[str]) -> str:
     if result.returncode != 0:
         raise Failure(f"`{shlex.join(result.args)}` failed\n{result.stdout or ''}".rstrip())
     return result.stdout or ""
+
+
+def run(*words: object, as_user: bool = False, show: bool = False) -> str:
+    return output_of(attempt(*words, as_user=as_user, show=show))
 
 
 def lock(path: Path) -> None:
@@ -111,8 +119,25 @@ def is_installed(package: str) -> bool:
     return attempt("dpkg-query", "-W", "-f", "${db:Status-Status}", package).stdout == "installed"
 
 
+def run_when_apt_is_free(*words: str) -> None:
+    """A new machine installs its updates after the first boot. apt can wait for only one of the locks, and dpkg for none."""
+    has_waited = False
+
+    def is_busy() -> str:
+        nonlocal has_waited
+        result = attempt(*words, variables={"LC_ALL": "C.UTF-8", "LANGUAGE": ""})
+        if result.returncode == 0 or not LOCKED.search(result.stdout):
+            output_of(result)
+            return ""
+        if not has_waited:
+            print("Another program is installing packages. Waiting for it to finish.", flush=True)
+        has_waited = True
+        return result.stdout
+
+    wait("another program to finish installing packages", APT_SECONDS, is_busy)
+
+
 def install(packages: list[str]) -> None:
-    run("dpkg", "--configure", "-a")  # An interrupted installation blocks apt until this has run.
-    run("apt-get", "update")
-    run("apt-get", "install", "-y", "--no-install-recommends", "-o", "DPkg::Lock::Timeout=300",
-        "-o", "Dpkg::Options::=--force-confold", *packages)
+    run_when_apt_is_free("dpkg", "--configure", "-a")  # An interrupted installation blocks apt until this has run.
+    run_when_apt_is_free("apt-get", "update")
+    run_when_apt_is_free("apt-get", "install", "-y", "--no-install-recommends", "-o", "Dpkg::Options::=--force-confold", *packages)

@@ -512,7 +512,6 @@ async function keepChatting(open) {
   await once(serveApp(), 'listening');
   const [anna, ben] = [new ElementTab((await open('anna')).page), new ElementTab((await open('ben')).page)];
   await Promise.all([anna.sees('#me', 'anna'), ben.sees('#me', 'ben')]);
-  anna.page.on('requestfailed', (request) => console.log(request.url().split('?')[0], request.failure().errorText));
   await anna.startChat('ben');
   for (let round = 1; !existsSync('enough'); round++) {
     const began = Date.now();

@@ -163,6 +163,18 @@ class OneNode(Erasing, unittest.TestCase):
         self.begin(streamCache={"maxStreams": 1})
         self.check(lambda: None)
 
+    def test_users_who_are_erased_together_lose_saved_and_unsaved_lanes(self) -> None:
+        self.begin(cluster={"slotCount": 1})
+        erased = ["mia", "al", "zoe"]
+        answers = {uid: [Answer(self.server, f"{uid}-saved", "tool", uid).write().put("note"),
+                         Answer(self.server, f"{uid}-unsaved", "tool", uid).write()] for uid in [*erased, "kept"]}
+        admin = Manager([self.server], "admin")
+        for uid in erased:
+            self.assertEqual(admin.call("POST", "user/erase", uid=uid)[0], 202)
+        srv.wait_for(lambda: all(admin.get("user/erase", uid=uid)["state"] == "done" for uid in erased), 90, "the erasures")
+        self.assertEqual([answer.name for pair in answers.values() for answer in pair if shows_the_secret(answer.reads())],
+                         ["kept-saved", "kept-unsaved"])
+
     def test_a_bundle_has_none_of_it(self) -> None:
         self.begin()
         self.remove_in_every_way()

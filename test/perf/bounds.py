@@ -275,15 +275,22 @@ def first_page(folder: pathlib.Path) -> Iterator[Figure]:
     server.stop()
 
 
+def share_at_rest(node: Node) -> float:
+    """The share of a core that the node takes in its quietest quarter of a second."""
+    def share() -> float:
+        began, cpu = time.monotonic(), node.cpu_s()
+        time.sleep(0.25)
+        return float(node.cpu_s() - cpu) / (time.monotonic() - began)
+
+    return min(share() for _ in range(4))
+
+
 def erasure_cost(node: Node, uids: list[str]) -> float:
     """The CPU time to erase users who have one message each, less what the node takes at rest in that time."""
     api, manager = Api(node.http, "back-end"), Api(node.manager, "back-end")
     for uid in uids:
         api.send_batch(uid, ["r1"], b"hi")
-    time.sleep(1)
-    began, cpu = time.monotonic(), node.cpu_s()
-    time.sleep(1)
-    at_rest = (node.cpu_s() - cpu) / (time.monotonic() - began)
+    at_rest = share_at_rest(node)
     began, cpu = time.monotonic(), node.cpu_s()
     for uid in uids:
         manager.request("POST", "/manager/v1/user/erase", json.dumps({"uid": uid}).encode(), status=202)
@@ -305,12 +312,12 @@ def erasures(folder: pathlib.Path) -> Iterator[Figure]:
     api = Api(node.http, "back-end")
     for i in range(ERASURE_CHATS // 100):
         api.send_batch(f"s{i}", [f"r{(7 * i + k) % 2000}" for k in range(100)], b"hi")
-    busy = erasure_cost(node, ["ann"])
-    queued = erasure_cost(node, [f"queued{i}" for i in range(10)])
+    busy = statistics.median(erasure_cost(node, [f"ann{turn}"]) for turn in range(3))
+    queued = statistics.median(erasure_cost(node, [f"queued{turn}-{i}" for i in range(10)]) for turn in range(3))
     node.stop()
     node.start()
     node.wait(60)
-    restarted = erasure_cost(node, ["ben"])
+    restarted = statistics.median(erasure_cost(node, [f"ben{turn}"]) for turn in range(3))
     print(f"an erasure: {busy:.2f} s on the running node, {restarted:.2f} s after a restart; ten: {queued:.2f} s", flush=True)
     yield "busy_erasure_ratio", busy / restarted, BUSY_ERASURE_RATIO_MAX
     yield "queued_erasures_ratio", queued / busy, QUEUED_ERASURES_RATIO_MAX
@@ -344,15 +351,25 @@ def names(folder: pathlib.Path) -> Iterator[Figure]:
 
 
 def reminding(folder: pathlib.Path) -> Iterator[Figure]:
-    """The CPU time of a direct message at the peak rate, with webhook.unreadAfter and without. Nobody reads, and checks are due."""
+    """The CPU time of a direct message at the peak rate, with webhook.unreadAfter and without. No reminder becomes due."""
+    def in_busy_chats(server: Wkim, _turn: int) -> float:
+        report = server.load("pairs", 2, "--pairs", 20, "--window", 16, "--drain", 60)
+        return float(report["server_cores"] / report["acks_per_s"])
+
+    def in_new_chats(server: Wkim, turn: int) -> float:
+        api, before = Api(server.http), server.cpu_s()
+        for i in range(20):
+            api.send_batch(f"s{turn}-{i}", [f"r{k}" for k in range(100)], b"hi")
+        return float(server.cpu_s() - before) / 2000
+
     with contextlib.closing(Endpoint(lambda *_: (200, {}, b"{}"))) as endpoint:
         common = {"storage.sync": "false", "webhook.httpAddr": endpoint.url, "webhook.focusEvents": "msg.unread"}
-        servers = [Wkim(folder, f"reminding{i}", settings={**common, **more}) for i, more in enumerate(({}, {"webhook.unreadAfter": "2s"}))]
-        reports = [[server.load("pairs", 4, "--pairs", 20, "--window", 16, "--drain", 60) for server in servers] for _ in range(3)]
-        off, on = (statistics.median(1e6 * report["server_cores"] / report["acks_per_s"] for report in side)
-                   for side in zip(*reports, strict=True))
-        print(f"a message at the peak: {off:.1f} us without reminders, {on:.1f} us with them", flush=True)
-        yield "reminding_ratio", on / off, REMINDING_RATIO_MAX
+        servers = [Wkim(folder, f"reminding{i}", settings={**common, **more}) for i, more in enumerate(({}, {"webhook.unreadAfter": "15m"}))]
+        for name, cost in ("busy", in_busy_chats), ("new", in_new_chats):
+            turns = [[cost(server, turn) for server in servers] for turn in range(7)]
+            off, on = map(statistics.median, zip(*turns, strict=True))
+            print(f"a message in {name} chats: {1e6 * off:.1f} us without reminders, {1e6 * on:.1f} us with them", flush=True)
+            yield f"reminding_{name}_ratio", statistics.median(on / off for off, on in turns), REMINDING_RATIO_MAX
         for server in servers:
             server.stop()
 

@@ -62,3 +62,19 @@ nodes_agree() {
 }
 
 process_of_node() { systemctl show --value -p MainPID wkim; }
+
+# That build has no pages, so today's stand in for them.
+install_previous_release() {
+    make -s -C "$REPOSITORY/build/compat/1ccc7bde" -o server -o load install-server
+    cp -R "$REPOSITORY/build/web/chatdemo" /usr/local/share/wkim/
+    [ "$(wkim-server version)" = 'wkim-server 0.9.0' ]
+}
+
+replace_program() { # INSTALLER [OPTION_OF_STATUS]
+    "$1"
+    wkim-server check-config -c "$(config_file)"
+    until wkim-server status "${@:2}" -c "$(config_file)"; do sleep 0.5; done
+    systemctl daemon-reload
+    systemctl restart wkim
+    await_status_healthy
+}

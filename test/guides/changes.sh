@@ -72,9 +72,9 @@ install_previous_release() {
 
 replace_program() { # INSTALLER [OPTION_OF_STATUS]
     "$1"
+    systemctl daemon-reload
     wkim-server check-config -c "$(config_file)"
     until wkim-server status "${@:2}" -c "$(config_file)"; do sleep 0.5; done
-    systemctl daemon-reload
     systemctl restart wkim
     await_status_healthy
 }

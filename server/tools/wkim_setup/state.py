@@ -82,8 +82,9 @@ class State:
         try:
             fields = json.loads(content)
             later = fields.get("keys", {}).pop(LATER, {})
+            api = later.pop("httpAddr", LOCAL_API)
             if fields.get("keys"):
-                fields["keys"].setdefault("httpAddr", LOCAL_API)  # 0.9.0 left it to `init`.
+                fields["keys"]["httpAddr"] = api
             return State(**fields, **later)
         except (ValueError, TypeError, AttributeError) as error:
             raise system.Failure(f"{source} is damaged, or a later release wrote it: {error}") from None
@@ -96,6 +97,8 @@ class State:
     def encode(self) -> bytes:
         later = dataclasses.asdict(self)
         fields = {name: later.pop(name) for name in (*FIRST_FIELDS, *(["rehearsal"] if self.rehearsal else []))}
+        # 0.9.0 left httpAddr to `init`. It would remove the key from wk.yaml, and so open the API on all addresses.
+        later["httpAddr"] = fields["keys"].pop("httpAddr", LOCAL_API)
         fields["keys"][LATER] = later
         return json.dumps(fields, indent=1).encode() + b"\n"
 

@@ -30,6 +30,13 @@ def begin_rotation(plan: Plan) -> None:
     plan.state.has_old_key, plan.state.new_key = True, generate()
 
 
+def notice_missing_old_key(plan: Plan) -> None:
+    """The operator may have deleted it, and settings that were saved in the middle of a rotation may lack it."""
+    old = plan.layout.old_key
+    if not (plan.state.new_key or old.exists() or old in plan.brought.files):
+        plan.state.has_old_key = False
+
+
 def plan_keys(plan: Plan) -> None:
     """It follows the plan for wk.yaml. Any command finishes a rotation that was interrupted."""
     state, current, old = plan.state, plan.layout.app_key, plan.layout.old_key

@@ -152,7 +152,7 @@ def follow(plan: Plan, before: State, replace: bool) -> None:
         # The backup volume may have the version that is given up, and must not take it for a newer one.
         state.history = (before.history + source.history)[-HISTORY_LENGTH:]
     plan.follows = True
-    state.keys, state.running, state.received = before.keys, before.running, before.received
+    state.keys, state.running, state.received, state.watched = before.keys, before.running, before.received, before.watched
     for path in plan.brought.files:
         content = system.read(path)
         if content is not None and path != plan.layout.config and digest(content) == source.received.get(file_name(plan, path)):

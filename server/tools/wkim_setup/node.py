@@ -75,7 +75,7 @@ def new_config(plan: Plan, wanted: dict[str, Any]) -> Config:
 
 def keys_to_change(plan: Plan, present: Config, wanted: dict[str, Any], is_copy: bool) -> dict[str, Any]:
     """A copy of another machine's file replaces nothing here, so its edits give way where a key has to change."""
-    result = {}
+    result: dict[str, Any] = {}
     for key in {**plan.state.keys, **wanted}:
         has, written, needs = (items(values.get(key)) for values in (present.values, plan.state.keys, wanted))
         decision = decide(has, [written], needs)
@@ -169,6 +169,7 @@ def plan_node(plan: Plan) -> Config:
     layout = plan.layout
     if not all(path.stat().st_mode & os.X_OK for path in layout.server.parents):
         raise Failure(f"the user {USER} cannot reach {layout.server}. Install it elsewhere, such as below /opt")
+    app_key.notice_missing_old_key(plan)
     result = plan_config(plan)
     app_key.plan_keys(plan)
     checks.is_mounted(result.data_dir)

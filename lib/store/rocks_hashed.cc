@@ -98,16 +98,14 @@ class Slots
         const auto before = [this](const Row &a, const Row &b) {
             return a.start != b.start ? a.start < b.start : compare(a.entry, b.entry) < 0;
         };
-        const auto run = std::make_shared<Run>();
+        const auto run = std::make_shared<Run>(old.size() + fresh.size());
+        Run added;
 
-        run->reserve(old.size() + fresh.size());
-        run->assign(old.begin(), old.end());
+        added.reserve(fresh.size());
         for (const char *entry : fresh)
-            run->push_back({ start_of(rocksdb::GetLengthPrefixedSlice(entry)), entry });
-        Row *const first = run->data(), *const last = first + run->size();
-
-        std::sort(first + old.size(), last, before);
-        std::inplace_merge(first, first + old.size(), last, before);
+            added.push_back({ start_of(rocksdb::GetLengthPrefixedSlice(entry)), entry });
+        std::sort(added.begin(), added.end(), before);
+        std::merge(old.begin(), old.end(), added.begin(), added.end(), run->begin(), before);
         return run;
     }
 

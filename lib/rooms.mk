@@ -103,7 +103,7 @@ USES_backup  := base config proto wal store cluster im
 USES_link    := base crypto quota net shard loop peer cluster
 USES_control := base shard raft store cluster members
 USES_im      := base quota shard proto store cluster crypto
-USES_im/channel      := base crypto shard proto store cluster im
+USES_im/channel      := base quota crypto shard proto store cluster im
 USES_im/owner        := base quota shard proto store cluster im
 USES_im/records      := base shard proto store cluster im
 USES_im/conversation := base shard proto store cluster im im/channel
@@ -125,7 +125,7 @@ USES_im/erasure      := base shard proto store cluster im im/channel im/conversa
 USES_im/people       := base crypto shard proto store cluster im im/channel im/conversation im/user im/deliver im/message im/update
 USES_im/view         := base shard proto store cluster im im/channel im/history im/update
 USES_im/remind       := base shard proto store cluster im im/channel im/conversation im/message im/event
-USES_im/machine      := base shard proto store cluster im im/channel im/owner im/user im/conversation im/command im/deliver im/message im/push \
+USES_im/machine      := base quota shard proto store cluster im im/channel im/owner im/user im/conversation im/command im/deliver im/message im/push \
 	im/event im/feed im/update im/group im/history im/holder im/import im/records im/erasure im/people im/search im/view im/remind
 USES_hook    := base quota shard proto store
 USES_node    := base quota net crypto raft wal shard peer proto store loop session cluster link control members config im im/channel im/message im/event im/feed im/update im/erasure im/import im/remind hook backup

@@ -164,7 +164,7 @@ limits:
   #maxHttpRequests: 4096          # HTTP requests under way; beyond: 503
   #maxHttpMemory: 160MiB          # of unanswered requests; beyond: the oldest incomplete ones get 503.
                                   # As much again for responses; beyond: long reads wait.
-                                  # The default is per HTTP thread
+                                  # The default is per HTTP thread, and at most 1/12 of the memory
   #maxHttpConnections: 10000      # at most a quarter of the descriptors; beyond: idle ones are closed
   #httpRequestTimeout: 10s        # to receive a request, plus 1s for each 16 KiB; beyond: 408.
                                   # Also for a client that has stopped reading its response

@@ -7,7 +7,6 @@
 /* Concurrent inserts cost more CPU time, and one writer keeps up with fewer cores than this. */
 #define PARALLEL_STORE_CORES 8
 #define READER_HOST_BYTES (512ULL << 20)
-#define BUDGETS_FOR_MIB 1024 /* the memory that the default budgets assume */
 
 static uint32_t cores_clamp(uint64_t n, uint32_t least, uint32_t most)
 {
@@ -29,11 +28,4 @@ struct wk_thread_counts wk_thread_counts(struct wk_host host)
         .readers =
             cores_clamp(cores / 2 + 1, 2, cores_clamp(host.memory / READER_HOST_BYTES, 2, 16)),
     };
-}
-
-uint64_t wk_host_budget(uint64_t bytes)
-{
-    const uint64_t mib = wk_host_limits().memory >> 20;
-
-    return mib >= BUDGETS_FOR_MIB ? bytes : bytes / BUDGETS_FOR_MIB * mib;
 }

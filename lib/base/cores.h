@@ -1,4 +1,4 @@
-/* How a node spreads its work over the cores, and how much memory its caches take. */
+/* How a node spreads its work over the cores. */
 #ifndef WK_BASE_CORES_H
 #define WK_BASE_CORES_H
 #include "base/host.h"
@@ -10,10 +10,6 @@ struct wk_thread_counts {
 /* The defaults for a host.  They add up to more than its cores, because a load keeps only some of
  * the roles busy. */
 struct wk_thread_counts wk_thread_counts(struct wk_host host);
-
-/* The default size of a cache or buffer on this host: `bytes`, or less in proportion if the host or
- * container has under 1 GiB of memory. */
-uint64_t wk_host_budget(uint64_t bytes);
 
 /* The shard that owns a slot; nodes need not agree on it.  A shard's first slot has its number.
  * Nodes get slots in turn, so with slot % shards each of three nodes would lead all its slots on

@@ -10,6 +10,7 @@
 #include "cluster/seed.h"
 #include "cluster/survey.h"
 #include "cluster/verify.h"
+#include "quota/shares.h"
 
 #define REQUEST_MS 10000
 #define LOG_CACHE_BYTES (64U << 20) /* of recent entries; older ones are read from the files */
@@ -198,8 +199,9 @@ int wk_cluster_new(struct wk_cluster **out, const struct wk_cluster_options *opt
 {
     struct wk_cluster *c = wk_calloc(1, sizeof(*c));
     const uint64_t segment = opt->log_segment_bytes ? opt->log_segment_bytes : WK_WAL_SEGMENT_BYTES;
+    const uint64_t cache_bytes = wk_share_of_cache(wk_host_limits().memory, LOG_CACHE_BYTES);
     struct wk_wal_writer_options wo = { .log = { .segment_bytes = segment,
-                                                 .cache_bytes = wk_host_budget(LOG_CACHE_BYTES),
+                                                 .cache_bytes = cache_bytes,
                                                  .tell = cluster_log_file_told,
                                                  .user = c },
                                         .sync = opt->sync,

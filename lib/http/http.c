@@ -388,7 +388,7 @@ int wk_http_start(struct wk_http **out, wkim_node *node, const wkim_config *cfg,
     h->counts = wk_calloc(wk_routes_count + 2, sizeof(*h->counts));
     rc = h->counts ? wk_http_options_read(&h->opt, cfg, err)
                    : http_fail(err, WKIM_ENOMEM, "counters");
-    atomic_store(&node->read_memory.max, (size_t)h->opt.memory_max);
+    atomic_store(&node->read_memory.max, (size_t)h->opt.reads_max);
     if (rc == WKIM_OK && (rc = wk_random_bytes(&h->owner_seed, sizeof(h->owner_seed))) != WKIM_OK)
         rc = http_fail(err, rc, "random numbers");
     if (rc == WKIM_OK && (rc = wk_accounts_new(&accounts, cfg)) != WKIM_OK)

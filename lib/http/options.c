@@ -7,6 +7,7 @@
 #include "http/jsonbuf.h"
 #include "http/text.h"
 #include "quota/quota.h"
+#include "quota/shares.h"
 
 #include <stdio.h>
 #include <stdlib.h>
@@ -78,12 +79,13 @@ static char *options_config_json(const wkim_config *cfg)
 }
 
 /* The threads divide the limits, and more cores must not leave each of them too little.  Without
- * limits.maxHttpMemory, their requests together may take a third of the host's memory. */
+ * limits.maxHttpMemory, their requests together may take the node's share for HTTP. */
 static void options_read_threads(struct wk_http_options *o, const wkim_config *cfg)
 {
     const bool fixed_memory = wkim_config_is_set(cfg, "limits.maxHttpMemory");
     const int64_t default_memory = 160 << 20, least_connections = 1000;
-    const int64_t memory = fixed_memory ? o->memory_max : (int64_t)(wk_host_limits().memory / 3);
+    const uint64_t share = wk_shares_of(wk_host_limits().memory).http;
+    const int64_t memory = fixed_memory ? o->memory_max : (int64_t)share;
     int64_t threads = wk_thread_counts(wk_host_limits()).http;
 
     while (threads > 1 &&
@@ -92,17 +94,18 @@ static void options_read_threads(struct wk_http_options *o, const wkim_config *c
     threads = options_number_of(cfg, "limits.httpThreads", threads);
     o->threads = threads > WK_HTTP_THREADS_MAX ? WK_HTTP_THREADS_MAX : (int)threads;
     if (!fixed_memory)
-        o->memory_max *= o->threads;
+        o->memory_max = (int64_t)wk_quota_clamp((uint64_t)(o->memory_max * o->threads), share);
 }
 
 /* Half of the memory is for connections that wait for their client, in equal parts for the threads;
  * the other half is for requests under way.  The largest body must fit, and parsing it takes up to
- * six times its size. */
+ * six times its size.  Reads need no such minimum, because an idle node gives any response. */
 static void options_read_bounds(struct wk_http_options *o, const wkim_config *cfg)
 {
     int64_t least = o->body_max * (o->threads > 4 ? 4 * o->threads : 16);
     struct rlimit files;
 
+    o->reads_max = o->memory_max;
     if (o->memory_max < least)
         o->memory_max = least;
     if (getrlimit(RLIMIT_NOFILE, &files) != 0)

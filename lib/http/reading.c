@@ -65,7 +65,7 @@ static bool reading_fits(const struct wk_req *r, size_t bytes)
         return wk_read_memory_fits(reading_memory(h), WK_CLASS_BACKEND, own->bytes, bytes);
     const size_t others =
         atomic_load_explicit(&h->owned[own->owner], memory_order_relaxed) - own->bytes;
-    const bool over_quota = others && others + bytes > (size_t)h->opt.memory_max / OWNER_DIVISOR;
+    const bool over_quota = others && others + bytes > (size_t)h->opt.reads_max / OWNER_DIVISOR;
 
     return !over_quota && wk_read_memory_fits(reading_memory(h), WK_CLASS_USER, own->bytes, bytes);
 }
@@ -158,7 +158,7 @@ static bool reading_has_free_permit(const struct wk_req *r)
     if (!permits)
         return true;
     return r->reading.holding.owner && permits < USER_PERMITS_MAX &&
-           permits < o->memory_max / o->threads / USER_PERMIT_BYTES;
+           permits < o->reads_max / o->threads / USER_PERMIT_BYTES;
 }
 
 static void reading_release(struct wk_req *r)
@@ -238,7 +238,7 @@ static bool reading_consider(struct wk_req *r)
 {
     struct wk_http_thread *t = r->thread;
     struct wk_reading *g = &r->reading;
-    const size_t most = (size_t)t->http->opt.memory_max / NEED_DIVISOR;
+    const size_t most = (size_t)t->http->opt.reads_max / NEED_DIVISOR;
     const size_t needed = g->needed < most ? g->needed : most;
     const bool is_gone = !r->conn && !r->relayed;
     const bool is_late = t->now_s - g->since_s > WAIT_TIMEOUTS * t->http->opt.request_s;

@@ -41,6 +41,7 @@ struct wk_http_options {
     int64_t body_max;     /* bytes */
     int64_t requests_max; /* under way, per thread */
     int64_t memory_max;   /* bytes of all requests that are not answered */
+    int64_t reads_max;    /* bytes of all responses to reads */
     int64_t conns_max;    /* connections */
     uint64_t files_below; /* a socket with this number or above needs another one to go */
     uint32_t request_s;   /* for a complete request, plus 1 s per 16 KiB */

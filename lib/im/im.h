@@ -151,6 +151,8 @@ struct im_options {
     /* For simulations, in which work takes no time: pieces of heavy deliveries are tiny and so far
      * apart, so that faults come in the middle of them.  0: they are not. */
     uint32_t piece_pause_ms;
+    /* While this holds, live rooms do not wait to share writes. If it is NULL, it never holds. */
+    bool (*has_cpu_to_spare)(const struct wk_shard *s);
     const struct wk_quota *quotas; /* by enum wk_class; borrowed; NULL: wk_quotas */
     struct wk_factors *factors; /* of single users' budgets; borrowed; may be NULL */
     uint64_t recent_bytes;      /* of deliveries and refusals that IM_TRACE can tell of; 0: none */

@@ -4,6 +4,8 @@
  * round itself. A busy thread wakes its siblings at once, so that a heavy load uses all cores.
  *
  * This always holds:
+ *   - A round that may block is left to its own thread, because the borrower's sockets would wait
+ *     with it. Every round may block, unless the shard's owner says otherwise (wk_loop_lend).
  *   - One thread at a time runs a shard: the holder of its shard_lock. No thread holds two.
  *   - Whoever releases a shard looks at its mailbox afterwards. So a thread that finds the shard
  *     taken may leave its post to the holder.
@@ -15,10 +17,6 @@
 #include "loop/internal.h"
 #include <string.h>
 #include "base/clock.h"
-
-/* A thread gains spare time while it sleeps and spends it while it is awake, so it has some while
- * it is awake less than half of the time. This bounds both its savings and its debt. */
-#define SPARE_MAX_US 2000
 
 /* This is the loop whose thread is calling, or NULL on any other thread. */
 static _Thread_local struct wk_loop *own_loop;
@@ -32,6 +30,56 @@ static void borrow_release(struct wk_loop *l)
 {
     wk_shard_disown(l->shard);
     pthread_mutex_unlock(&l->shard_lock);
+}
+
+/* ---- rounds that may block ------------------------------------------------------------------- */
+
+void wk_loop_lend(struct wk_loop *l, bool (*may_block)(const struct wk_shard *s))
+{
+    WK_ASSERT(!l->started);
+    l->may_block = may_block;
+    l->shard->borrows = true;
+}
+
+void wk_borrow_note_round(struct wk_loop *l, uint64_t began_us, uint64_t ended_us)
+{
+    const uint64_t took_us = ended_us - began_us, for_us = took_us * WK_LOOP_HELD_UP_TIMES;
+    const uint64_t until_us =
+        ended_us + (for_us < WK_LOOP_HELD_UP_MAX_US ? for_us : WK_LOOP_HELD_UP_MAX_US);
+
+    if (took_us >= WK_LOOP_LONG_ROUND_US && until_us > l->held_up_until_us)
+        l->held_up_until_us = until_us;
+}
+
+uint64_t wk_borrow_poll(struct wk_loop *l, uint64_t now_ms)
+{
+    struct wk_shard *s = l->shard;
+    const uint64_t began_us = s->now_us;
+
+    atomic_store_explicit(&l->round_began_us, began_us, memory_order_relaxed);
+    const uint64_t next_ms = wk_shard_poll(s, now_ms, wk_clock_wall_ms(s->clock));
+
+    if (s->count > 1)
+        wk_borrow_note_round(l, began_us, wk_now_us());
+    atomic_store_explicit(&l->round_began_us, 0, memory_order_release);
+    return next_ms;
+}
+
+/* Siblings share their disk, so what holds up one of them is likely to hold up the next. */
+bool wk_loop_is_held_up(const struct wk_loop *l, uint64_t now_us)
+{
+    for (uint32_t i = 0; i < l->shard->count; i++) {
+        const struct wk_loop *other = wk_loop_sibling(l, i);
+
+        if (!other)
+            continue;
+        const uint64_t began_us = other->round_began_us;
+        const bool is_in_long_round = began_us && now_us >= began_us + WK_LOOP_LONG_ROUND_US;
+
+        if (is_in_long_round || now_us < other->held_up_until_us)
+            return true;
+    }
+    return false;
 }
 
 /* ---- wake-ups that are put off --------------------------------------------------------------- */
@@ -48,7 +96,7 @@ static bool borrow_put_off(struct wk_loop *host, struct wk_loop *l)
         if (host->waiting[i] == l)
             return true;
     }
-    if (host->n_waiting == WK_LOOP_WAITING_MAX)
+    if (host->n_waiting == WK_LOOP_WAITING_MAX || !l->may_block || l->may_block(l->shard))
         return false;
     host->waiting[host->n_waiting++] = l;
     return true;
@@ -101,7 +149,7 @@ static bool borrow_run_round(struct wk_loop *l, uint64_t now_ms)
 
     WK_ASSERT(!l->borrowed && !l->base_borrowed);
     l->borrowed = true;
-    const bool work_is_left = wk_shard_poll(s, now_ms, wk_clock_wall_ms(s->clock)) <= now_ms;
+    const bool work_is_left = wk_borrow_poll(l, now_ms) <= now_ms;
 
     wk_loop_arm(l, wk_timers_next_ms(&s->timers));
     if (l->base_borrowed)
@@ -191,8 +239,8 @@ bool wk_borrow_fall_asleep(struct wk_loop *l)
     borrow_waiting_shards(l);
     l->asleep = true;
     l->asleep_since_us = wk_now_us();
-    if (l->spare_until_us + SPARE_MAX_US < l->asleep_since_us)
-        l->spare_until_us = l->asleep_since_us - SPARE_MAX_US;
+    if (l->spare_until_us + l->spare_max_us < l->asleep_since_us)
+        l->spare_until_us = l->asleep_since_us - l->spare_max_us;
     pthread_mutex_lock(&l->base_lock);
     return true;
 }
@@ -208,8 +256,8 @@ bool wk_borrow_wake_up(void)
     /* The sleep moves the end of the spare time by its own length, and adds as much again. */
     const uint64_t now_us = wk_now_us();
     l->spare_until_us += 2 * (now_us - l->asleep_since_us);
-    if (l->spare_until_us > now_us + SPARE_MAX_US)
-        l->spare_until_us = now_us + SPARE_MAX_US;
+    if (l->spare_until_us > now_us + l->spare_max_us)
+        l->spare_until_us = now_us + l->spare_max_us;
 
     pthread_mutex_unlock(&l->base_lock);
     borrow_take_back(l);

@@ -7,6 +7,16 @@
 /* A thread puts off at most this many wake-ups, and makes further ones at once. */
 #define WK_LOOP_WAITING_MAX 16
 
+/* A thread gains spare time while it sleeps and spends it while it is awake, so it has some while
+ * it is awake less than half of the time. This bounds both its savings and its debt. */
+#define WK_LOOP_SPARE_MAX_US 2000
+
+/* A round of this length has probably waited for something. The node then counts as held up for
+ * so many times its length, up to the maximum. */
+#define WK_LOOP_LONG_ROUND_US 20000
+#define WK_LOOP_HELD_UP_TIMES 100
+#define WK_LOOP_HELD_UP_MAX_US 60000000
+
 struct wk_loop {
     struct wk_shard *shard;
     struct event_base *base;
@@ -15,6 +25,10 @@ struct wk_loop {
     pthread_t thread;
     bool started;
     _Atomic bool stop;
+    bool (*may_block)(const struct wk_shard *s); /* If it is NULL, every round may block. */
+
+    /* Siblings read these times, which change under shard_lock. 0 stands for none. */
+    _Atomic uint64_t round_began_us, held_up_until_us;
 
     /* Siblings read these times, which change under shard_lock. UINT64_MAX stands for none. */
     _Atomic uint64_t timer_at_ms; /* The timer descriptor is set to this time. */
@@ -33,12 +47,14 @@ struct wk_loop {
     /* Only the loop's thread uses these. */
     bool asleep;
     uint64_t asleep_since_us;
+    uint64_t spare_max_us;   /* A test raises this, so that the speed of its host is no matter. */
     uint64_t spare_until_us; /* It may borrow until this time, if it stays awake. */
     struct wk_loop *waiting[WK_LOOP_WAITING_MAX]; /* Their wake-ups are put off, oldest first. */
     unsigned n_waiting;
 };
 
-/* These three are in wake.c. The last two need shard_lock. */
+/* These four are in wake.c. The last two need shard_lock. */
+struct wk_loop *wk_loop_sibling(const struct wk_loop *l, uint32_t index); /* It may be NULL. */
 void wk_loop_signal(const struct wk_loop *l);
 void wk_loop_arm(struct wk_loop *l, uint64_t at_ms);
 void wk_loop_timer_fired(struct wk_loop *l);
@@ -47,6 +63,10 @@ void wk_loop_timer_fired(struct wk_loop *l);
  * between, except while it sleeps. */
 void wk_borrow_thread_begins(struct wk_loop *l);
 void wk_borrow_thread_ends(struct wk_loop *l);
+
+/* Runs one round as wk_shard_poll does, and notes its length. The caller has the shard. */
+uint64_t wk_borrow_poll(struct wk_loop *l, uint64_t now_ms);
+void wk_borrow_note_round(struct wk_loop *l, uint64_t began_us, uint64_t ended_us);
 
 /* This is the shard's wake function, for any thread. */
 void wk_borrow_wake(void *loop);

@@ -72,7 +72,7 @@ int wk_loop_new(struct wk_loop **out, struct wk_shard *shard, struct wkim_error 
         wk_loop_free(l);
         return wk_fail(err, WKIM_EIO, "event loop: %s", strerror(errno));
     }
-    shard->borrows = true;
+    l->spare_max_us = WK_LOOP_SPARE_MAX_US;
     wk_shard_set_wake(shard, wk_borrow_wake, l);
     *out = l;
     return WKIM_OK;
@@ -105,7 +105,7 @@ static void *loop_run(void *arg)
     while (!atomic_load_explicit(&l->stop, memory_order_relaxed)) {
         s->now_us = wk_now_us();
         uint64_t now = s->now_us / 1000;
-        uint64_t next = wk_shard_poll(s, now, wk_clock_wall_ms(s->clock));
+        uint64_t next = wk_borrow_poll(l, now);
 
         if (next > now && now < s->rest_until_ms) {
             wk_borrow_wake_all(l);

@@ -12,6 +12,13 @@ int wk_loop_start(struct wk_loop *l, struct wkim_error *err); /* its own thread 
 void wk_loop_stop(struct wk_loop *l);
 void wk_loop_free(struct wk_loop *l); /* stops it first */
 
+/* Lets the threads of its siblings run the shard's rounds (borrow.c), except while may_block is
+ * true. They call it without owning the shard. Call this before any sibling starts. */
+void wk_loop_lend(struct wk_loop *l, bool (*may_block)(const struct wk_shard *s));
+
+/* Whether a round of this shard or of a sibling is taking long, or did so lately. Any thread. */
+bool wk_loop_is_held_up(const struct wk_loop *l, uint64_t now_us);
+
 /* Whether the calling thread will run other shards before the next round of the one that it is
  * running (borrow.c). */
 bool wk_loop_runs_siblings_next(void);

@@ -16,7 +16,7 @@ void wk_loop_signal(const struct wk_loop *l)
     (void)rc; /* the write fails only when the counter is full, and then the loop wakes anyway */
 }
 
-static struct wk_loop *wake_sibling(const struct wk_loop *l, uint32_t index)
+struct wk_loop *wk_loop_sibling(const struct wk_loop *l, uint32_t index)
 {
     return (l->shard - l->shard->index)[index].wake_user;
 }
@@ -24,7 +24,7 @@ static struct wk_loop *wake_sibling(const struct wk_loop *l, uint32_t index)
 static bool wake_has_sibling_at(const struct wk_loop *l, uint64_t at_ms)
 {
     for (uint32_t i = 0; i < l->shard->count; i++) {
-        const struct wk_loop *other = wake_sibling(l, i);
+        const struct wk_loop *other = wk_loop_sibling(l, i);
 
         if (other && other != l && other->timer_at_ms == at_ms)
             return true;
@@ -60,7 +60,7 @@ void wk_loop_timer_fired(struct wk_loop *l)
     l->timer_at_ms = UINT64_MAX;
     l->shared_ms = UINT64_MAX;
     for (uint32_t i = 0; fired_ms != UINT64_MAX && i < l->shard->count; i++) {
-        const struct wk_loop *other = wake_sibling(l, i);
+        const struct wk_loop *other = wk_loop_sibling(l, i);
 
         if (other && other->shared_ms <= fired_ms)
             wk_shard_wake(other->shard);

@@ -69,7 +69,8 @@ static const char *metric_fixed(unsigned i, const char *const *texts)
     }
 FIXED(SOURCE, "source=\"client\"", "source=\"api\"")
 FIXED(SCOPE, "scope=\"connect\"", "scope=\"ip\"", "scope=\"user\"", "scope=\"send\"",
-      "scope=\"memory\"", "scope=\"places\"", "scope=\"clients\"", "scope=\"visitors\"")
+      "scope=\"memory\"", "scope=\"places\"", "scope=\"clients\"", "scope=\"visitors\"",
+      "scope=\"overload\"")
 FIXED(BUDGET, "budget=\"sends\"", "budget=\"new_chats\"", "budget=\"upload_bytes\"",
       "budget=\"reports\"", "budget=\"group_adds\"", "budget=\"empty_chats\"")
 FIXED(REFUSED, "reason=\"full\"", "reason=\"unavailable\"", "reason=\"limit\"", "reason=\"login\"")

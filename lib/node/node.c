@@ -41,11 +41,9 @@
 #include "node/start.h"
 #include "node/stop.h"
 #include "node/support.h"
+#include "quota/shares.h"
 #include "store/convert.h"
 
-/* Unanswered input may take this share of the memory in the shards, and as much again in the queues
- * of the transports.  The log, replication and the store each copy a message on its way. */
-#define INPUT_SHARE 32
 #define DISK_READERS 14 /* more, while they wait for the disk */
 
 static char *node_copy_text(const wkim_config *cfg, const char *key)
@@ -65,19 +63,14 @@ static uint64_t node_budget(const wkim_config *cfg, const char *key)
 {
     const uint64_t bytes = node_number(cfg, key);
 
-    return wkim_config_is_set(cfg, key) ? bytes : wk_host_budget(bytes);
+    return wkim_config_is_set(cfg, key) ? bytes : wk_share_of_cache(wk_host_limits().memory, bytes);
 }
 
-/* A burst also fills buffers that this limit does not count, and a small node has little room for
- * them beside its caches. */
 static uint64_t node_client_memory(const wkim_config *cfg)
 {
     const uint64_t set = node_number(cfg, "limits.clientMemory");
-    const uint64_t memory = wk_host_limits().memory, small = UINT64_C(1) << 30;
 
-    if (set)
-        return set;
-    return memory <= small ? memory / 8 : small / 8 + (memory - small) / 4;
+    return set ? set : wk_shares_of(wk_host_limits().memory).clients;
 }
 
 static void node_read_settings(struct wkim_node *n, const wkim_config *cfg)
@@ -127,7 +120,7 @@ static int node_new(wkim_node **out, const wkim_config *cfg, wkim_error *err)
     if (n->n_shards == 0) /* one core is left to the log, the merging of tables and the listeners */
         n->n_shards = wk_thread_counts(wk_host_limits()).shards;
     n->set.client_memory = node_client_memory(cfg) / n->n_shards;
-    n->limits.queued_max = wk_host_limits().memory / INPUT_SHARE;
+    n->limits.queued_max = wk_shares_of(wk_host_limits().memory).input;
     n->data_dir = wk_folder_absolute(wkim_config_get(cfg, "dataDir"));
     n->manager_uid = node_copy_text(cfg, "managerUID");
     wk_node_verifier_init(n);
@@ -389,6 +382,7 @@ static int node_make_im(struct wkim_node *n, wkim_error *err)
         .idempotent = wkim_config_int(n->cfg, "message.idempotent"),
         .quotas = n->set.quotas,
         .factors = n->factors,
+        .has_cpu_to_spare = n->world ? NULL : wk_node_has_cpu_to_spare,
         .recent_bytes = node_number(n->cfg, "limits.traceMemory"),
         .idle_channels_max = node_idle_channels(n->cfg),
         .user_connections_max = node_number(n->cfg, "limits.maxConnectionsPerUser"),
@@ -506,8 +500,12 @@ static int node_make_cluster(struct wkim_node *n, wkim_error *err)
 
 static int node_make_shards(struct wkim_node *n, wkim_error *err)
 {
+    const struct wk_host host = wk_host_limits();
+    const double cpus = (double)host.cpus;
+
     for (uint32_t i = 0; i < n->n_shards; i++) {
         struct wk_node_shard *p = &n->per[i];
+        p->cpu.cores = host.quota && host.quota < cpus ? host.quota : cpus;
         /* Two lanes more than shards: the last are for API calls. */
         wk_snowflake_init(&p->ids, (uint32_t)n->set.node_id, i, n->n_shards + 2);
         p->read_buf = wk_malloc(WK_READ_BYTES);
@@ -520,6 +518,7 @@ static int node_make_shards(struct wkim_node *n, wkim_error *err)
         int rc = wk_loop_new(&p->loop, &n->shards[i], err);
         if (rc != WKIM_OK)
             return rc;
+        wk_loop_lend(p->loop, wk_node_round_may_block);
     }
     wk_snowflake_init(&n->api_ids, (uint32_t)n->set.node_id, n->n_shards, n->n_shards + 2);
     wk_snowflake_init(&n->early_ids, (uint32_t)n->set.node_id, n->n_shards + 1, n->n_shards + 2);

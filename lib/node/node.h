@@ -21,7 +21,9 @@
 #include "node/stages.h"
 #include "node/verifier.h"
 #include "quota/bucket.h"
+#include "quota/cpu_use.h"
 #include "quota/fair.h"
+#include "quota/overload.h"
 #include "quota/pool.h"
 #include "quota/read_memory.h"
 #include "session/sealer.h"
@@ -67,6 +69,7 @@ enum wk_limit_scope {
     WK_LIMIT_PLACES,
     WK_LIMIT_CLIENTS, /* limits.clientMemory */
     WK_LIMIT_VISITORS,
+    WK_LIMIT_OVERLOAD,
     WK_LIMIT_SCOPES
 };
 
@@ -215,12 +218,19 @@ struct wk_node_shard {
     struct send_op *free_sends;
     uint32_t n_free_sends;
     uint64_t inflight_bytes; /* of SENDs of its clients not yet answered */
+    uint64_t inflight_sends; /* the number of these */
     struct wk_input_queue input;
+    struct wk_overload overload;
+    struct wk_cpu_use cpu;
     struct wk_node_counters count;
     struct wk_measures measures;
     struct wk_post close_all, end_offers;
 };
 #define WK_READ_BYTES 65536
+
+/* These two are in budgets.c. Any thread may ask the first, and only the shard the second. */
+bool wk_node_round_may_block(const struct wk_shard *s);
+bool wk_node_has_cpu_to_spare(const struct wk_shard *s);
 
 struct wk_node_settings {
     _Atomic uint64_t clock_delay_ms;

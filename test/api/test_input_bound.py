@@ -1,9 +1,10 @@
 #!/usr/bin/env python3
-"""Thousands of senders on a node with little memory: they wait, and every message is answered.
+"""Thousands of senders on a node with little memory: they wait or are refused, and every message is answered.
 
 The node runs in a cgroup of the test's own, so the kernel kills it if it takes too much.
 With --long, the limit is 512 MiB and there are 2,000 senders.
 """
+import json
 import os
 import pathlib
 import re
@@ -18,6 +19,7 @@ import wkproto
 LONG = "--long" in sys.argv
 LOAD = os.environ.get("WKIM_LOAD", srv.ROOT / "build" / "wkload")
 MEMORY_MIB, SENDERS = (512, 2000) if LONG else (192, 800)
+OVERLOADED = 'wkim_rate_limited_total{.*scope="overload"}'
 SHARDS = MEMORY_MIB // 128  # what the node takes on a host with many cores
 
 
@@ -45,18 +47,36 @@ class SmallNode(unittest.TestCase):
         if srv.SANITIZED:  # the node has sized its budgets by now, and the sanitizer needs memory of its own
             (group / limit).write_text(str(1 << 40))
 
-    def burst(self, listener, senders, window, size):
-        done = subprocess.run(
-            [LOAD, "pairs", f"--{listener}", f"127.0.0.1:{self.server.ports[listener]}", "--pairs", str(senders), "--window", str(window),
-             "--size", str(size), "--warmup", "0", "--duration", "0.5", "--drain", "200", "--no-encrypt", "--quiet"],
-            capture_output=True, text=True, timeout=900, check=False)
-        self.assertTrue(self.server.alive(), "the kernel has killed the node")
-        self.assertEqual(done.returncode, 0, done.stdout + done.stderr)
-        self.assertLessEqual(self.log_cache_bytes(), (MEMORY_MIB << 20) // 16)
+    def load(self, listener, senders, window, size, seconds):
+        return [LOAD, "pairs", f"--{listener}", f"127.0.0.1:{self.server.ports[listener]}", "--pairs", str(senders), "--window", str(window),
+                "--size", str(size), "--warmup", "0", "--duration", str(seconds), "--drain", "200", "--no-encrypt", "--quiet"]
 
-    def log_cache_bytes(self):
+    def burst(self, listener, senders, window, size):
+        """How much of it is refused depends on the machine's speed. Nothing else may go wrong."""
+        path = self.server.root / "report.json"
+        done = subprocess.run([*self.load(listener, senders, window, size, 0.5), "--json", path],
+                              capture_output=True, text=True, timeout=900, check=False)
+        self.assertTrue(self.server.alive(), "the kernel has killed the node")
+        report, overloaded = json.loads(path.read_text()), self.metric(OVERLOADED)
+        self.assertLessEqual(set(report["failures"]), {"REFUSED"}, done.stdout + done.stderr)
+        self.assertEqual(report["refused"], {"22": overloaded} if overloaded else {})
+        self.assertEqual(report["received"], report["sent"] - overloaded)
+        self.assertGreaterEqual(report["received"], senders)
+        self.assertLessEqual(self.metric('wkim_memory_bytes{.*area="log_cache"}'), (MEMORY_MIB << 20) // 16)
+
+    def metric(self, series):
         with urllib.request.urlopen(f"http://127.0.0.1:{self.server.ports['http']}/metrics", timeout=60) as answer:
-            return float(re.search(r'^wkim_memory_bytes{.*area="log_cache"} (\S+)', answer.read().decode(), re.M)[1])
+            return float(re.search(rf"^{series} (\S+)", answer.read().decode(), re.M)[1])
+
+    def test_a_lasting_overload_is_refused_and_the_node_serves_again_after_it(self):
+        with subprocess.Popen(self.load("tcp", SENDERS, 64, 4096, 600), stdout=subprocess.DEVNULL) as senders:
+            try:
+                srv.wait_for(lambda: self.metric(OVERLOADED), 120)
+            finally:
+                senders.kill()
+        ann = wkproto.Client(self.server.tcp, "ann")
+        self.addCleanup(ann.close)
+        srv.wait_for(lambda: ann.say("bob", 1, b"hello", wait=60)["reasonCode"] == 1, 120)
 
     def test_a_burst_over_tcp(self):
         self.burst("tcp", SENDERS, 64, 4096)

@@ -1,6 +1,7 @@
 """A room is moderated through the routes of groups, and visitors watch it without a token."""
 import pathlib
 import shutil
+import statistics
 import subprocess
 import time
 import unittest
@@ -109,21 +110,28 @@ class Moderation(srv.Running, unittest.TestCase):
         show.backend("/group/member", member="fan", role="admin")
         self.assertEqual(event(fan, "room_member")["role"], "admin")
 
-    def test_ten_times_the_mutes_cost_ten_times_the_cpu(self) -> None:
+    def test_ten_times_the_mutes_read_ten_times_the_rows(self) -> None:
+        def rows_read() -> int:
+            return int(self.server.call("GET", "/metrics", port="manager")[1].partition("\nwkim_store_rows_read_total ")[2].split()[0])
+
         def cpu_ns() -> int:
-            return sum(int(path.read_text().split()[0]) for path in pathlib.Path(f"/proc/{self.server.process.pid}/task").glob("*/schedstat"))
+            tasks = pathlib.Path(f"/proc/{self.server.process.pid}/task")
+            return sum(int(path.read_text().split()[0]) for path in tasks.glob("*/schedstat")) if srv.TIMED else 0
 
         show, costs = self.start(), {"small": 0, "stage": 0}
+        rows: dict[str, list[int]] = {room: [] for room in costs}
         uids = [f"{i:04}" + "x" * 300 for i in range(4000 if srv.TIMED else 1000)]   # more than one row of roles holds
         for room in costs:
             show.backend("/channel", channel_id=room, open=1)
         for first in range(0, len(uids), 200):      # in turns, so that a change in the machine's speed affects both rooms
             for room, count in ("small", 20), ("stage", 200):
-                before = cpu_ns()
+                rows_before, before = rows_read(), cpu_ns()
                 for uid in uids[first:first + count]:
                     show.backend("/group/member", channel_id=room, member=uid, mute_until=-1)
                 costs[room] += cpu_ns() - before
+                rows[room].append(rows_read() - rows_before)
         self.assertEqual(self.mutes(), uids)
+        self.assertLess(statistics.median(rows["stage"]), 15 * statistics.median(rows["small"]))   # background work may read in a turn
         if srv.TIMED:
             self.assertLess(costs["stage"], 15 * costs["small"])
 

@@ -37,11 +37,12 @@ def servers(run: Run) -> Iterator[Wkim]:
 @dataclasses.dataclass(frozen=True)
 class Deliveries:
     messages_per_s: int
+    viewers: int = VIEWERS
 
     def __call__(self, run: Run) -> Figures:
         like_nats = () if run.side == "sdk" else ("--no-encrypt", "--no-recvack", "--no-persist")
         with servers(run) as server:
-            report = server.load("live", run.seconds, "--members", max(2, run.scaled(VIEWERS)), "--size", PAYLOAD_BYTES,
+            report = server.load("live", run.seconds, "--members", max(2, run.scaled(self.viewers)), "--size", PAYLOAD_BYTES,
                                  "--rate", self.messages_per_s, "--drain", 3, "--threads", 2, "--apart", *like_nats,
                                  listener=SIDES[run.side].listener,
                                  tolerated={"GAP", "MISSING_RECV", "MISSING_ACK", "SURPLUS_RECV", "REFUSED"})
@@ -112,7 +113,7 @@ def against_release(folder: pathlib.Path) -> Iterator[Figure]:
     """The row `room` of `make perf-growth`."""
     if not RELEASE.exists():
         raise Failed(f"{RELEASE} is missing; `make perf-growth ARGS=room` builds it")
-    for rate, limits in (2, {"p50_ms": 1.3, "us_each": 1.15}), (10, {"us_each": 1.15}):
+    for rate, limits in (2, {"p50_ms": 1.3, "us_each": 1.15}), (10, {"p50_ms": 0.5}):
         rounds = []
         for number in range(PAGE_ROUNDS):
             order = list({"build": SERVER, "release": RELEASE}.items())[::-1 if number % 2 else 1]
@@ -136,6 +137,8 @@ JOINS = f"{VIEWERS:,} viewers join {len(ROOMS) - 1} further rooms"
 ROWS = {
     **delivery_rows("room20", 20),
     **delivery_rows("room200", 200),
+    "small10-release": Row(f"{PAGES:,} viewers, 10 messages/s", Deliveries(10, PAGES), targets={"recv_p50_ms": "<= 0.5"}),
+    "small-peak-release": Row(f"{PAGES:,} viewers, as many messages as a room accepts", Deliveries(2500, PAGES), targets={"per_s": ">= 1"}),
     "joins-nats": Row(JOINS, joins, "build", "nats", {"sub_rss_bytes": "build <= 200"}),
     "joins-three": Row(JOINS, joins, "three", "build", {"sub_heap_bytes": "both <= 200"}),
     "joins-nats3": Row(JOINS, joins, "three", "nats3"),

@@ -2,8 +2,9 @@
  * with that one, so their difference costs only what has changed.  It is exact for any two lists:
  * a lost entry, or two channels with one hash, cost time and change no result. */
 #include "im/channel/subset.h"
-#include "base/cores.h"
+#include "base/host.h"
 #include "im/channel/cache.h"
+#include "quota/shares.h"
 
 /* For a shard.  It counts the whole lists too, although shards and channels share them. */
 #define CACHE_BYTES (64u << 20)
@@ -57,8 +58,8 @@ static struct im_subsets *subset_cache_of(const struct im_subset *s)
     if (sh->subsets)
         return sh->subsets;
     struct im_subsets *all = wk_calloc(1, sizeof(*all));
-    if (!all ||
-        im_cache_new_local(&all->cache, sh->walks.seed, wk_host_budget(CACHE_BYTES)) != WKIM_OK) {
+    const uint64_t cache_bytes = wk_share_of_cache(wk_host_limits().memory, CACHE_BYTES);
+    if (!all || im_cache_new_local(&all->cache, sh->walks.seed, cache_bytes) != WKIM_OK) {
         wk_free(all);
         return NULL;
     }

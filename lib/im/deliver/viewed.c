@@ -11,7 +11,8 @@
 /* A write to a socket costs many times as much as a further message in it, so a message of a large
  * room waits for others to share the write.  That pays only if others are likely to come.  Each
  * message therefore adds two waits' worth of time to a bucket, which drains as time passes, and a
- * room is busy while the bucket holds more than one message. */
+ * room is busy while the bucket holds more than one message.  A node that has CPU time to spare
+ * gains nothing from the wait. */
 uint64_t im_viewed_due_ms(const struct wk_shard *s, const struct im_walk *w)
 {
     const struct im_parcel_live *live = &w->parcel->live;
@@ -25,7 +26,9 @@ uint64_t im_viewed_due_ms(const struct wk_shard *s, const struct im_walk *w)
 
     if (held_us < RECENT_MAX * each_us)
         wk_bucket_charge(recent, live->came_us, each_us);
-    return held_us > each_us ? (live->came_us + wait_us) / 1000 : 0;
+    if (held_us <= each_us || (w->im->opt.has_cpu_to_spare && w->im->opt.has_cpu_to_spare(s)))
+        return 0;
+    return (live->came_us + wait_us) / 1000;
 }
 
 bool im_viewed_begin(const struct wk_shard *s, const struct im_walk *w)

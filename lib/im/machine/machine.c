@@ -3,7 +3,7 @@
 #include "im/channel/sent.h"
 #include "im/cutoff.h"
 #include "base/clock.h"
-#include "base/cores.h"
+#include "base/host.h"
 #include "cluster/prefetch.h"
 #include "im/access_requests.h"
 #include "im/channel/cache.h"
@@ -54,6 +54,7 @@
 #include "im/update/update.h"
 #include "im/user/user.h"
 #include "im/view/view.h"
+#include "quota/shares.h"
 
 /* *is is zero. */
 static int machine_state_init(struct im_slot *is, struct im *im, struct wk_slot *slot,
@@ -623,6 +624,11 @@ struct wk_slot_machine im_machine(struct im *im)
                                      .user = im };
 }
 
+static uint64_t machine_cache_bytes(uint64_t usual)
+{
+    return wk_share_of_cache(wk_host_limits().memory, usual);
+}
+
 int im_new(struct im **out, const struct im_options *opt)
 {
     struct im *im = wk_calloc(1, sizeof(*im));
@@ -665,9 +671,9 @@ int im_new(struct im **out, const struct im_options *opt)
         return WKIM_ENOMEM;
     }
     if (im_keep_new(im) != WKIM_OK || im_expiring_new(im, seed) != WKIM_OK ||
-        im_cache_new(&im->zones, seed, wk_host_budget(IM_ZONES_CACHE_BYTES)) != WKIM_OK ||
-        im_cache_new(&im->gaps, seed, wk_host_budget(IM_GAPS_CACHE_BYTES)) != WKIM_OK ||
-        im_cache_new(&im->bookmarks, seed, wk_host_budget(IM_BOOKMARKS_BYTES)) != WKIM_OK ||
+        im_cache_new(&im->zones, seed, machine_cache_bytes(IM_ZONES_CACHE_BYTES)) != WKIM_OK ||
+        im_cache_new(&im->gaps, seed, machine_cache_bytes(IM_GAPS_CACHE_BYTES)) != WKIM_OK ||
+        im_cache_new(&im->bookmarks, seed, machine_cache_bytes(IM_BOOKMARKS_BYTES)) != WKIM_OK ||
         im_paces_new(im, seed, im_send_handle) != WKIM_OK) {
         im_free(im);
         return WKIM_ENOMEM;

@@ -166,6 +166,8 @@ void wk_input_init(struct wk_node_shard *ns, void (*resume)(struct wk_conn *c));
 size_t wk_input_read_bytes(const struct wk_conn *c, size_t most); /* to give to wk_conn_input */
 void wk_input_count(struct wk_conn *c); /* after its session has used input; may pause c */
 void wk_input_release(struct wk_conn *c);
+void wk_input_note_answer(const struct wk_conn *c, uint64_t waited_ms); /* of a slot, to a SEND */
+bool wk_input_refuses(const struct wk_conn *c); /* its next SEND, because of overload */
 
 /* coalesce.c */
 void wk_coalesce_note_send(struct wk_conn *c);

@@ -9,6 +9,8 @@
  * Answers free memory, but incomplete frames do not.  If they fill the bound, the connection at the
  * head of the queue may exceed it to complete a frame, so the queue always advances.
  *
+ * Waiting absorbs a burst.  When the shard stays behind, it refuses SENDs (quota/overload.h).
+ *
  * Visitors and connections without a login have limits of their own, and do not count here. */
 #include "node/conn/conn.h"
 
@@ -20,6 +22,31 @@ static uint64_t input_room(const struct wk_conn *c)
     const uint64_t used = ns->inflight_bytes + ns->input.buffered_bytes;
 
     return used < ns->input.bytes_max ? ns->input.bytes_max - used : 0;
+}
+
+static struct wk_unanswered input_unanswered(const struct wk_node_shard *ns)
+{
+    return (struct wk_unanswered){ .sends = ns->inflight_sends,
+                                   .bytes = ns->inflight_bytes,
+                                   .bytes_max = ns->input.bytes_max,
+                                   .senders_wait = !wk_list_empty(&ns->input.waiting) };
+}
+
+void wk_input_note_answer(const struct wk_conn *c, uint64_t waited_ms)
+{
+    struct wk_node_shard *ns = wk_node_shard(c->node, c->shard);
+    const struct wk_unanswered unanswered = input_unanswered(ns);
+
+    wk_overload_note_answer(&ns->overload, c->shard->now_ms, waited_ms, &unanswered);
+}
+
+bool wk_input_refuses(const struct wk_conn *c)
+{
+    struct wk_node_shard *ns = wk_node_shard(c->node, c->shard);
+    const struct wk_unanswered unanswered = input_unanswered(ns);
+
+    return wk_overload_refuses(&ns->overload, c->shard->now_ms, &unanswered,
+                               !c->inflight_bytes && !c->quota->shed_first);
 }
 
 static void input_set_buffered(struct wk_conn *c, size_t bytes)

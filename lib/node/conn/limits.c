@@ -15,7 +15,7 @@ struct wk_address {
 };
 
 static const char *const scopes[WK_LIMIT_SCOPES] = { "connect", "ip", "user", "send", "memory",
-                                                    "places", "clients", "visitors" };
+                                                    "places", "clients", "visitors", "overload" };
 
 int wk_limits_init(struct wk_limits *l, const wkim_config *cfg)
 {
@@ -285,6 +285,10 @@ enum im_refusal wk_limit_send(struct wk_conn *c, const struct wk_send *s, wkim_s
 {
     const uint64_t rate = wk_node_limit_of(c->node, c->im.uid, c->node->set.send_rate);
 
+    if (why == IM_PERMITTED && wk_input_refuses(c)) {
+        wk_limit_reached(c, WK_LIMIT_OVERLOAD);
+        why = IM_REFUSED_OVERLOAD;
+    }
     if (why == IM_PERMITTED && rate && !wk_bucket_take(&c->send_rate, c->last_in_us, rate)) {
         wk_limit_reached(c, WK_LIMIT_SEND);
         why = IM_REFUSED_SEND_RATE;

@@ -72,6 +72,7 @@ static void send_op_answer(struct wk_conn *c, struct send_op *op)
     WK_ASSERT(c->inflight_bytes >= op->bytes && ns->inflight_bytes >= op->bytes);
     c->inflight_bytes -= op->bytes;
     ns->inflight_bytes -= op->bytes;
+    ns->inflight_sends--;
     if (!c->closed) {
         if (op->called)
             wk_node_measure(ns, op->what, op->read_us);
@@ -194,6 +195,7 @@ static void send_conclude(struct wk_call *call)
     op->message_seq = op->reason == WKIM_REASON_SUCCESS ? call->number[1] : 0;
     if (op->reason != WKIM_REASON_SUCCESS)
         im_send_call_refused(c->node->im, call);
+    wk_input_note_answer(c, c->shard->now_ms - op->put_ms);
     send_op_known(c, op);
 }
 
@@ -355,6 +357,7 @@ static void send_op_put(struct wk_conn *c, struct send_op *op, uint64_t ack, siz
     c->refs++;
     c->inflight_bytes += op->bytes;
     wk_conn_per(c)->inflight_bytes += op->bytes;
+    wk_conn_per(c)->inflight_sends++;
     if (c->inflight_bytes > send_bytes_max(c) && !c->paused) {
         c->paused = true;
         wk_session_pause(c->session, true);
@@ -380,7 +383,8 @@ static uint8_t send_tell_refused(const struct wk_conn *c, const struct wk_send *
 static void send_refuse(struct wk_conn *c, const struct wk_send *s, uint64_t ack,
                         int64_t message_id, enum im_refusal why)
 {
-    struct send_op *op = c->sends ? send_new(wk_conn_per(c)) : NULL;
+    /* In an overload, refusals that kept their order would fill the memory for input. */
+    struct send_op *op = c->sends && why != IM_REFUSED_OVERLOAD ? send_new(wk_conn_per(c)) : NULL;
     const uint8_t reason = send_tell_refused(c, s, message_id, why, 0);
 
     if (!op) { /* nothing is before it, or there is no memory to keep the order */

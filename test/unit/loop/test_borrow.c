@@ -12,8 +12,8 @@
 #include "loop/internal.h"
 
 #define SHARDS 4
-#define ATTEMPTS 2000
 #define LIMIT_S 60
+#define HOUR_US UINT64_C(3600000000)
 
 struct node {
     struct wk_shard shards[SHARDS];
@@ -31,15 +31,51 @@ static bool await(sem_t *s)
     return sem_timedwait(s, &limit) == 0;
 }
 
-static void start(struct node *n)
+static _Atomic bool rounds_may_block;
+
+static bool may_block(const struct wk_shard *s)
+{
+    (void)s;
+    return rounds_may_block;
+}
+
+static void make(struct node *n)
 {
     for (uint32_t i = 0; i < SHARDS; i++) {
         wk_shard_init(&n->shards[i], i, SHARDS);
         assert_int_equal(wk_loop_new(&n->loops[i], &n->shards[i], NULL), WKIM_OK);
         n->shards[i].user = n->loops[i];
     }
+}
+
+static void lend(struct node *n)
+{
+    rounds_may_block = false;
+    for (uint32_t i = 0; i < SHARDS; i++)
+        wk_loop_lend(n->loops[i], may_block);
+}
+
+/* However slow the host is, these threads do not run out of spare time. */
+static void give_time(struct node *n)
+{
+    for (uint32_t i = 0; i < SHARDS; i++) {
+        n->loops[i]->spare_max_us = HOUR_US;
+        n->loops[i]->spare_until_us = wk_now_us() + HOUR_US;
+    }
+}
+
+static void run(struct node *n)
+{
     for (uint32_t i = 0; i < SHARDS; i++)
         assert_int_equal(wk_loop_start(n->loops[i], NULL), WKIM_OK);
+}
+
+static void start(struct node *n)
+{
+    make(n);
+    lend(n);
+    give_time(n);
+    run(n);
 }
 
 static void end(struct node *n)
@@ -57,7 +93,6 @@ static bool is_borrowed(const struct wk_shard *s)
     return !pthread_equal(pthread_self(), ((const struct wk_loop *)s->user)->thread);
 }
 
-/* Threads gain their spare time by sleeping. */
 static void let_sleep(struct node *n)
 {
     for (uint32_t i = 0; i < SHARDS; i++) {
@@ -113,17 +148,86 @@ static bool hop_is_borrowed(struct node *from, struct node *to)
 static void an_idle_thread_borrows_a_sibling_and_no_other_node(void **state)
 {
     struct node a, b;
-    int attempts = 0;
     (void)state;
 
     start(&a);
     start(&b);
-    while (!hop_is_borrowed(&a, &a))
-        assert_true(++attempts < ATTEMPTS);
-    for (int i = 0; i < 20; i++)
+    for (int i = 0; i < 20; i++) {
+        assert_true(hop_is_borrowed(&a, &a));
         assert_false(hop_is_borrowed(&a, &b));
+    }
     end(&a);
     end(&b);
+}
+
+static void a_round_that_may_block_is_left_to_its_own_thread(void **state)
+{
+    struct node n;
+    (void)state;
+
+    start(&n);
+    assert_true(hop_is_borrowed(&n, &n));
+    rounds_may_block = true;
+    assert_false(hop_is_borrowed(&n, &n));
+    rounds_may_block = false;
+    assert_true(hop_is_borrowed(&n, &n));
+    end(&n);
+}
+
+static void a_shard_that_was_not_lent_is_never_borrowed(void **state)
+{
+    struct node n;
+    (void)state;
+
+    make(&n);
+    give_time(&n);
+    run(&n);
+    assert_false(hop_is_borrowed(&n, &n));
+    end(&n);
+}
+
+static void a_long_round_holds_up_all_siblings_for_a_time_in_proportion(void **state)
+{
+    const uint64_t ended_us = HOUR_US, short_us = WK_LOOP_LONG_ROUND_US - 1;
+    struct node n;
+    (void)state;
+
+    make(&n);
+    wk_borrow_note_round(n.loops[1], ended_us - short_us, ended_us);
+    assert_false(wk_loop_is_held_up(n.loops[0], ended_us));
+    wk_borrow_note_round(n.loops[1], ended_us - 300000, ended_us);
+    wk_borrow_note_round(n.loops[1], ended_us - 20000, ended_us);
+    assert_true(wk_loop_is_held_up(n.loops[0], ended_us + 29999999));
+    assert_false(wk_loop_is_held_up(n.loops[0], ended_us + 30000000));
+    wk_borrow_note_round(n.loops[2], 1, ended_us);
+    assert_true(wk_loop_is_held_up(n.loops[3], ended_us + 59999999));
+    assert_false(wk_loop_is_held_up(n.loops[3], ended_us + 60000000));
+    end(&n);
+}
+
+static void block(struct wk_shard *s, struct wk_post *p)
+{
+    (void)s, (void)p;
+    sem_post(&done);
+    (void)await(&hop.ran);
+}
+
+static void a_round_that_blocks_is_noticed_while_it_lasts_and_afterwards(void **state)
+{
+    struct wk_post post = { .run = block };
+    struct node n;
+    (void)state;
+
+    start(&n);
+    wk_shard_post(&n.shards[1], &post);
+    assert_true(await(&done));
+    nanosleep(&(struct timespec){ .tv_nsec = 1000L * WK_LOOP_LONG_ROUND_US }, NULL);
+    const uint64_t blocked_us = wk_now_us();
+    assert_true(wk_loop_is_held_up(n.loops[0], blocked_us));
+    sem_post(&hop.ran);
+    wk_loop_stop(n.loops[1]);
+    assert_true(wk_loop_is_held_up(n.loops[0], blocked_us + 1000000));
+    end(&n);
 }
 
 static void a_busy_thread_wakes_its_sibling_before_its_round_ends(void **state)
@@ -131,7 +235,9 @@ static void a_busy_thread_wakes_its_sibling_before_its_round_ends(void **state)
     struct node n;
     (void)state;
 
-    start(&n);
+    make(&n);
+    lend(&n);
+    run(&n);
     hop.works_first = hop.waits = true;
     assert_false(hop_is_borrowed(&n, &n));
     assert_true(hop.arrived);
@@ -189,20 +295,18 @@ static void posts_to_all_shards_need_one_thread(void **state)
     (void)state;
 
     start(&n);
-    for (int attempts = 0; n_borrowed != SHARDS - 1; attempts++) {
-        assert_true(attempts < ATTEMPTS);
-        let_sleep(&n);
-        n_borrowed = 0;
-        wk_shard_hold();
-        for (int i = 0; i < SHARDS; i++) {
-            posts[i].run = count_borrowed;
-            wk_shard_post(&n.shards[i], &posts[i]);
-        }
-        wk_shard_release();
-        for (int i = 0; i < SHARDS; i++)
-            assert_true(await(&done));
+    let_sleep(&n);
+    n_borrowed = 0;
+    wk_shard_hold();
+    for (int i = 0; i < SHARDS; i++) {
+        posts[i].run = count_borrowed;
+        wk_shard_post(&n.shards[i], &posts[i]);
     }
+    wk_shard_release();
+    for (int i = 0; i < SHARDS; i++)
+        assert_true(await(&done));
     end(&n);
+    assert_int_equal(n_borrowed, SHARDS - 1);
 }
 
 /* ---- timers that are due together ------------------------------------------------------------ */
@@ -211,6 +315,7 @@ static struct periodic {
     struct wk_post post;
     struct wk_timer timer;
     struct wk_shard *shard;
+    uint64_t at_ms; /* If it is 0, the timer is due in the next period. */
 } periodic[SHARDS];
 
 static void periodic_due(struct wk_timer *t)
@@ -224,31 +329,43 @@ static void periodic_arm(struct wk_shard *s, struct wk_post *p)
 
     own->shard = s;
     own->timer.fire = periodic_due;
-    (void)wk_timer_arm(&s->timers, &own->timer, wk_shard_next_period_ms(s));
+    (void)wk_timer_arm(&s->timers, &own->timer,
+                       own->at_ms ? own->at_ms : wk_shard_next_period_ms(s));
     sem_post(&hop.ran);
 }
 
+static void fire_early(struct wk_shard *s, struct wk_post *p)
+{
+    struct wk_loop *l = s->user;
+
+    wk_loop_timer_fired(l);
+    n_borrowed = (int)l->n_waiting;
+    tell(s, p);
+}
+
+/* The moment lies far ahead, so that no timer fires by itself. */
 static void periodic_work_needs_one_thread(void **state)
 {
+    const uint64_t at_ms = wk_now_ms() + HOUR_US / 1000;
+    struct wk_post fire = { .run = fire_early };
     struct node n;
     (void)state;
 
     start(&n);
-    n_borrowed = 0;
-    for (int attempts = 0; n_borrowed != SHARDS - 1; attempts++) {
-        assert_true(attempts < ATTEMPTS);
+    for (int i = 0; i < SHARDS; i++) {
         let_sleep(&n);
-        n_borrowed = 0;
-        for (int i = 0; i < SHARDS; i++) {
-            periodic[i].post.run = periodic_arm;
-            wk_shard_post(&n.shards[i], &periodic[i].post);
-            assert_true(await(&hop.ran));
-            let_sleep(&n);
-        }
-        for (int i = 0; i < SHARDS; i++)
-            assert_true(await(&done));
+        periodic[i] = (struct periodic){ .post.run = periodic_arm, .at_ms = at_ms };
+        wk_shard_post(&n.shards[i], &periodic[i].post);
+        assert_true(await(&hop.ran));
     }
+    let_sleep(&n);
+    assert_int_equal(n.loops[0]->timer_at_ms, at_ms);
+    for (int i = 1; i < SHARDS; i++)
+        assert_true(n.loops[i]->timer_at_ms > at_ms);
+    wk_shard_post(&n.shards[0], &fire);
+    assert_true(await(&done));
     end(&n);
+    assert_int_equal(n_borrowed, SHARDS - 1);
 }
 
 static void a_timer_fires_when_the_sibling_that_shared_it_has_stopped(void **state)
@@ -258,7 +375,7 @@ static void a_timer_fires_when_the_sibling_that_shared_it_has_stopped(void **sta
 
     start(&n);
     for (int i = 0; i < 2; i++) {
-        periodic[i].post.run = periodic_arm;
+        periodic[i] = (struct periodic){ .post.run = periodic_arm };
         wk_shard_post(&n.shards[i], &periodic[i].post);
         assert_true(await(&hop.ran));
         let_sleep(&n);
@@ -370,12 +487,11 @@ static void no_post_timer_or_descriptor_is_lost(void **state)
 
     start(&n);
     n_borrowed = 0;
-    for (unsigned attempts = 0; n_borrowed < 3000; attempts++) {
-        assert_true(attempts < ATTEMPTS);
+    for (unsigned journey = 0; journey < 20; journey++) {
         for (unsigned i = 0; i < 3; i++) {
             travellers[i] = (struct traveller){ .post.run = traveller_arrive,
                                                 .timer.fire = traveller_due,
-                                                .seed = 3 * attempts + i,
+                                                .seed = 3 * journey + i,
                                                 .hops_left = 100 };
             wk_shard_post(&n.shards[i], &travellers[i].post);
         }
@@ -388,12 +504,17 @@ static void no_post_timer_or_descriptor_is_lost(void **state)
         decoy_close(i);
     end(&n);
     assert_int_equal(faults, 0);
+    assert_true(n_borrowed > 0);
 }
 
 int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(an_idle_thread_borrows_a_sibling_and_no_other_node),
+        cmocka_unit_test(a_round_that_may_block_is_left_to_its_own_thread),
+        cmocka_unit_test(a_shard_that_was_not_lent_is_never_borrowed),
+        cmocka_unit_test(a_long_round_holds_up_all_siblings_for_a_time_in_proportion),
+        cmocka_unit_test(a_round_that_blocks_is_noticed_while_it_lasts_and_afterwards),
         cmocka_unit_test(a_busy_thread_wakes_its_sibling_before_its_round_ends),
         cmocka_unit_test(others_can_wake_a_shard_that_waits_for_a_hanging_thread),
         cmocka_unit_test(posts_to_all_shards_need_one_thread),

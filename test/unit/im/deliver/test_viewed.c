@@ -11,6 +11,7 @@
 static struct cl_conn viewers[VIEWERS];
 static struct im_conn_ops viewer_ops;
 static unsigned joined;
+static bool cpu_is_spare;
 
 static uint64_t now_us(void *user)
 {
@@ -28,12 +29,19 @@ static int random_bytes(void *user, void *p, size_t bytes)
     return wk_random_bytes(p, bytes);
 }
 
+static bool has_cpu_to_spare(const struct wk_shard *s)
+{
+    (void)s;
+    return cpu_is_spare;
+}
+
 static void use_test_clock(struct cl *c, struct im_options *o)
 {
     static struct wk_clock clock = { .now_us = now_us, .wall_ms = wall_ms, .random = random_bytes };
 
     clock.user = c;
     o->clock = &clock;
+    o->has_cpu_to_spare = has_cpu_to_spare;
 }
 
 static bool is_behind(const struct im_conn *c, size_t bytes)
@@ -59,6 +67,7 @@ static int setup(void **state)
     (void)state;
     nodes_new(&n, 1, &(struct cl_options){ .shards = 2, .slots = 8, .tune = use_test_clock }, 1);
     joined = 0;
+    cpu_is_spare = false;
     im_flags_set_encode(&in, &set);
     struct cl_answer a = nodes_do(&n, 0, IM_CHANNEL_SET, slot_of("room"), &in);
     assert_int_equal(a.code, WKIM_OK);
@@ -122,11 +131,26 @@ static void a_busy_room_shares_writes_until_it_is_quiet_again(void **state)
     assert_true(goes_at_once());
 }
 
+static void a_busy_room_waits_only_while_cpu_time_is_short(void **state)
+{
+    (void)state;
+    cpu_is_spare = true;
+    for (unsigned i = 0; i < 10; i++)
+        assert_true(goes_at_once());
+    cpu_is_spare = false;
+    assert_false(goes_at_once());
+    nodes_pass(&n, WAIT_MS);
+    cpu_is_spare = true;
+    assert_true(goes_at_once());
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test_setup_teardown(a_quiet_room_does_not_wait, setup, teardown),
         cmocka_unit_test_setup_teardown(a_busy_room_shares_writes_until_it_is_quiet_again, setup,
+                                        teardown),
+        cmocka_unit_test_setup_teardown(a_busy_room_waits_only_while_cpu_time_is_short, setup,
                                         teardown),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);

@@ -1,11 +1,12 @@
 /* The keys of one file, for tools that edit it without reading YAML themselves. */
+#include "config/load/load.h"
+
 #include <wkim/service.h>
 
 #include "base/error.h"
 #include "base/json.h"
 #include "base/mem.h"
 #include "config/config.h"
-#include "config/load/load.h"
 
 /* The entry has what the file says, whereas wkim_config_get lets other keys override that. */
 static json_t *describe_value(const wkim_config *cfg, int i)

@@ -175,6 +175,8 @@ def plan_join(plan: Plan, args: argparse.Namespace) -> None:
         raise Failure(f"{args.file} is not a file from `wkim-setup grow`")
     if certificates.AUTHORITY_KEY not in brought.files:
         raise Failure(f"{args.file} is from an earlier release. Run `wkim-setup grow` again on {brought.state.address}")
+    if (before.server, before.address) == (brought.state.server, brought.state.address):
+        raise Failure(f"this machine wrote {args.file}. Run `join` on {', '.join(brought.state.peers)}")
     if len(own) != 1:
         raise Failure(f"this machine must have one of the addresses {', '.join(brought.state.peers)}")
     is_new = not plan.owns(layout.config)

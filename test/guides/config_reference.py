@@ -57,7 +57,7 @@ Most changes need a restart; some keys can be [reloaded](../operations/monitorin
   `[::]:port` accept IPv4 and IPv6, as does `0.0.0.0` on the HTTP ports.
 - Defaults follow CPU affinity and cgroup limits. With less than 1 GiB of memory,
   `storage.cacheSize`, `storage.memtableSize`, `conversation.cacheSize` and `limits.loginMemory` shrink unless
-  you set them, and so do the node's internal caches.
+  you set them, and so do the node's internal caches. `limits.maxHttpMemory` shrinks below 2 GiB.
 """
 COMPATIBILITY = """\
 The key `compat` selects [WuKongIM's dialects](../operations/migration.md#dialects). A new app needs it only for

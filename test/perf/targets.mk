@@ -50,11 +50,19 @@ perf-growth: server load ## one node with 100,000 and 1 million channels, and wi
 perf-memory: server load ## resident memory per idle connection and per replica (CONNECTIONS=5000)
 	@sh test/network.sh python3 test/perf/memory.py
 
-.PHONY: perf-files
-perf-files: server ## memory while 100 slow clients move files of files.dir, and the CPU time of downloads and uploads
-	$(call install_deps,nginx git)
+LAST_RELEASE := build/1ccc7bde/build/wkim-server
+$(LAST_RELEASE):
 	@test -d build/1ccc7bde || { mkdir -p build/1ccc7bde && git archive 1ccc7bde | tar -x -C build/1ccc7bde; }
 	@MAKEFLAGS= $(MAKE) -s -C build/1ccc7bde -j$(JOBS) OPT='$(OPT) -w' COMMIT=1ccc7bde server
+
+.PHONY: perf-overload
+perf-overload: server load ## a node of 512 MiB at four times its capacity: memory, answers and losses (root; ARGS="--help")
+	$(call install_deps,$(DEPS_PERF))
+	@WKIM_BUILD=$(B) sh test/network.sh python3 test/perf/overload.py $(ARGS)
+
+.PHONY: perf-files
+perf-files: server $(LAST_RELEASE) ## memory while 100 slow clients move files of files.dir, and the CPU time of downloads and uploads
+	$(call install_deps,nginx git)
 	@sh test/network.sh python3 test/perf/files.py
 
 .PHONY: perf-backup
@@ -78,12 +86,13 @@ perf-sessions: $(B)/test/perf/sessions ## a million sessions on one embedded nod
 perf-writes: server $(B)/test/fault/shim.so ## bytes written for a stored byte under steady retention, at 1 and 10 GB (ARGS="--help")
 	@sh test/network.sh python3 test/perf/write_amplification.py $(ARGS)
 
-ROOM_ROWS := $(foreach load,room20 room200 joins,$(load)-nats $(load)-three $(load)-nats3) \
+ROOM_ROWS := small10-release small-peak-release \
+  $(foreach load,room20 room200 joins,$(load)-nats $(load)-three $(load)-nats3) \
   $(foreach load,room20 room200,$(load)-sdk $(load)-release)
 .PHONY: perf-rooms
-perf-rooms: server load $(PERF_BASELINE) ## live rooms beside core NATS and the last release: deliveries, joins and memory (ARGS="--rounds 5")
+perf-rooms: server load $(LAST_RELEASE) ## live rooms beside core NATS and the last release: deliveries, joins and memory (ARGS="--rounds 5")
 	$(call install_deps,$(DEPS_PERF) nats-server)
-	@WKIM_BUILD=$(B) sh test/network.sh python3 test/perf/perf.py --baseline $(PERF_BASELINE) --rounds 2 $(ROOM_ROWS) $(ARGS)
+	@WKIM_BUILD=$(B) sh test/network.sh python3 test/perf/perf.py --baseline $(LAST_RELEASE) --rounds 2 $(ROOM_ROWS) $(ARGS)
 
 .PHONY: perf-open perf-convert
 perf-convert: ## wkim-convert on ten million unsorted messages: memory, and growth of the time (ARGS="--rows N")

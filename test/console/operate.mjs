@@ -52,6 +52,7 @@ export const membership = {
     await ui.go('/');
     await ui.sees('Days of space left');
     await ui.sees('Not running');
+    await site.cluster.send('bob', 'support', GROUP, { content: 'Bye' }, { client_msg_no: 'before-the-kill' });
     await site.cluster.nodes[1].stop('SIGKILL');
     await ui.sees(/Node 1002 .*Check its process.*Since .*\d/, page.locator('.verdict.warn'));
     await ui.sees('2 of 3 nodes online · 16 of 16 slots served');
@@ -59,6 +60,12 @@ export const membership = {
     await ui.button('中文').click();
     await ui.sees('节点 1002 已离线');
     await ui.button('English').click();
+    const traced = 'client_msg_no=before-the-kill&channel_id=support&channel_type=2';
+    await eventually('the slot has a leader', async () => (await fetch(`${site.cluster.nodes[0].api}/message/trace?${traced}`)).ok);
+    await ui.go(`/message?${traced}`);
+    await ui.sees('no response from node 1002');
+    await ui.screenshot('trace-incomplete');
+    await ui.go('/');
     await site.cluster.start();
     await ui.sees('3 of 3 nodes online');
   },

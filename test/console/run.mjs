@@ -10,6 +10,7 @@ import { membership, operations } from './operate.mjs';
 import { people } from './people.mjs';
 import { plugins } from './plugins.mjs';
 import { withSite } from './site.mjs';
+import { support } from './support.mjs';
 import { tour } from './tour.mjs';
 
 await withSite((site) =>
@@ -22,6 +23,7 @@ await withSite((site) =>
       ...operations,
       ...plugins,
       ...people,
+      ...support,
       ...files,
       ...removal,
       ...membership,

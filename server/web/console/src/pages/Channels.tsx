@@ -1,19 +1,20 @@
 import type { ReactNode } from 'react';
 import { Link } from 'wouter';
-import { post, useApi } from '../lib/api';
+import { hasStatus, post, useApi } from '../lib/api';
 import { channelTypeName, count, date } from '../lib/format';
 import { t } from '../lib/preferences';
 import { PERSON } from '../lib/profiles';
 import { can } from '../lib/session';
 import { url, useParams } from '../lib/url';
 import { Action } from '../ui/Action';
-import { Badge, Loaded } from '../ui/feedback';
+import { Badge, Empty, Loaded } from '../ui/feedback';
 import { Filters, type FieldProps } from '../ui/forms';
 import { Card, Facts, Page } from '../ui/layout';
 import { List } from '../ui/List';
 import type { Column } from '../ui/Table';
 import { channelKey, ChannelLink, SlotLink, Time, UserLink, type ChannelKey } from '../ui/values';
 import { Members } from './Members';
+import { Blocks } from './Privacy';
 import { ProfileCard } from './Profile';
 
 type Flag = 'ban' | 'disband' | 'send_ban' | 'allow_stranger';
@@ -31,6 +32,8 @@ export interface Channel extends ChannelKey, Record<Flag, boolean> {
   who_adds?: string;
   who_sends?: string;
   max_members?: number;
+  /** Present in a group that the back-end has given one. */
+  url?: string;
   /** Present in a live room. */
   open?: boolean;
   slow_mode?: number;
@@ -54,6 +57,29 @@ function groupFacts({ owner, who_adds, who_sends, max_members }: Channel): [stri
     [t('Who adds members', '谁可以邀请'), who(who_adds)],
     [t('Who sends', '谁可以发言'), who(who_sends)],
     [t('Member limit', '成员上限'), max_members ? count(max_members) : ''],
+  ];
+}
+
+/** Only a web address is a link. Its site learns nothing of the console. */
+function GroupUrl({ href }: { href: string }): ReactNode {
+  const text = <bdi>{href}</bdi>;
+  if (!/^https?:\/\//i.test(href)) return text;
+  return (
+    <a href={href} target="_blank" rel="noopener noreferrer">
+      {text}
+    </a>
+  );
+}
+
+function urlFacts({ url }: Channel): [string, ReactNode][] {
+  return url ? [['URL', <GroupUrl href={url} />]] : [];
+}
+
+function listFacts(channel: Channel): [string, ReactNode][] {
+  return [
+    [t('Subscribers', '订阅者'), count(channel.subscriber_count)],
+    [t('Deny list', '黑名单'), count(channel.denylist_count)],
+    [t('Allow list', '白名单'), count(channel.allowlist_count)],
   ];
 }
 
@@ -116,7 +142,7 @@ export function Channels(): ReactNode {
       <Card>
         <Filters
           fields={[
-            { name: 'q', label: t('ID contains', 'ID 包含') },
+            { name: 'q', label: t('ID or name', 'ID 或名称') },
             channelTypeField(),
             {
               name: 'flag',
@@ -186,30 +212,36 @@ export function ChannelPage(): ReactNode {
         </>
       }
     >
-      <Loaded query={query}>
-        {(channel) => (
-          <>
-            <Card>
-              <Facts
-                items={[
-                  [t('Status', '状态'), <Status channel={channel} />],
-                  [t('Subscribers', '订阅者'), count(channel.subscriber_count)],
-                  [t('Deny list', '黑名单'), count(channel.denylist_count)],
-                  [t('Allow list', '白名单'), count(channel.allowlist_count)],
-                  [t('Last sequence', '最新序号'), count(channel.last_seq)],
-                  [t('Last message', '最后消息'), <Time ms={channel.last_message_ms} />],
-                  [t('Created', '创建时间'), <Time ms={channel.created_ms} />],
-                  [t('Slot', '槽'), <SlotLink id={channel.slot} />],
-                  ...groupFacts(channel),
-                  ...roomFacts(channel),
-                ]}
-              />
-            </Card>
-            <ProfileCard of={channel} />
-            {!isPair && <Members channel={channel} />}
-          </>
-        )}
-      </Loaded>
+      {isPair && hasStatus(query.error, 404) ? (
+        <Card>
+          <Empty>{t('This chat has no stored messages.', '该会话没有已存储的消息。')}</Empty>
+        </Card>
+      ) : (
+        <Loaded query={query}>
+          {(channel) => (
+            <>
+              <Card>
+                <Facts
+                  items={[
+                    [t('Status', '状态'), <Status channel={channel} />],
+                    ...(isPair ? [] : listFacts(channel)),
+                    [t('Last sequence', '最新序号'), count(channel.last_seq)],
+                    [t('Last message', '最后消息'), <Time ms={channel.last_message_ms} />],
+                    [t('Created', '创建时间'), <Time ms={channel.created_ms} />],
+                    [t('Slot', '槽'), <SlotLink id={channel.slot} />],
+                    ...groupFacts(channel),
+                    ...urlFacts(channel),
+                    ...roomFacts(channel),
+                  ]}
+                />
+              </Card>
+              <ProfileCard of={channel} />
+              {!isPair && <Members channel={channel} />}
+            </>
+          )}
+        </Loaded>
+      )}
+      {isPair && channel_id && <Blocks pair={channel_id} />}
     </Page>
   );
 }

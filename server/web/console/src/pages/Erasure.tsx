@@ -18,6 +18,7 @@ interface Erasure {
   slots_total: number;
   messages: number;
   memberships: number;
+  keeps_reports: boolean;
   started_ms: number;
   finished_ms: number;
 }
@@ -29,7 +30,26 @@ interface Scrub {
   error?: string;
 }
 
-export function EraseUser({ uid }: { uid: string }): ReactNode {
+function reportsKept(): string {
+  return t(
+    'Reports keep their copies of the user’s messages until you dismiss them. Bans and others’ blocks stay too.',
+    '举报中保存的该用户消息副本会保留，直到你关闭举报。封禁和他人的拉黑记录也会保留。',
+  );
+}
+
+export function EraseUser({
+  uid,
+  warning,
+  keepsReports,
+}: {
+  uid: string;
+  warning: string | false;
+  keepsReports: boolean;
+}): ReactNode {
+  const reports =
+    keepsReports === false
+      ? t('Reports by and about the user are deleted too.', '该用户提交的举报和针对该用户的举报也会被删除。')
+      : reportsKept();
   return (
     <Action
       irreversible
@@ -37,10 +57,11 @@ export function EraseUser({ uid }: { uid: string }): ReactNode {
       grant="erase:w"
       target={uid}
       run={() => post('user/erase', { uid })}
-      effect={t(
+      warning={warning}
+      effect={`${t(
         'Deletes the user’s tokens, devices, conversations, memberships and every message they sent, including in groups they have left. Backups and copies on other people’s devices are not changed.',
         '删除该用户的令牌、设备、会话、成员关系及其发送的全部消息，包括已退出群组中的消息。备份和他人设备上的副本不受影响。',
-      )}
+      )} ${reports}`}
     />
   );
 }
@@ -112,6 +133,7 @@ export function ErasureStatus({ uid }: { uid: string }): ReactNode {
     <>
       <Card
         title={t('Erasure', '数据抹除')}
+        hint={data.keeps_reports && reportsKept()}
         actions={
           done ? (
             <Badge tone="good">{t('Erased', '已抹除')}</Badge>

@@ -7,7 +7,7 @@ import { person } from '../lib/profiles';
 import { can } from '../lib/session';
 import { url, useParams } from '../lib/url';
 import { missingGrant } from '../ui/Action';
-import { Empty, Failure, Loaded } from '../ui/feedback';
+import { Empty, Failure, Loaded, Unreachable } from '../ui/feedback';
 import { Filters } from '../ui/forms';
 import { Card, Facts, Page } from '../ui/layout';
 import { List } from '../ui/List';
@@ -16,6 +16,7 @@ import type { Column } from '../ui/Table';
 import { channelKey, ChannelLink, Time, UserLink, type ChannelKey } from '../ui/values';
 import { channelTypeField } from './Channels';
 import { MessageState, RecallOrDelete, stateName } from './MessageState';
+import { Refusals } from './Refusals';
 import { Timeline, type Trace } from './Trace';
 
 export interface Message extends ChannelKey {
@@ -80,7 +81,7 @@ export function messageColumns(): Column<Message>[] {
 
 export function Messages(): ReactNode {
   const [params] = useParams();
-  const { message_id, client_msg_no, channel_id } = params;
+  const { message_id, client_msg_no, channel_id, from_uid } = params;
   const guessedType = channel_id && (channel_id.includes('@') ? 1 : 2);
   return (
     <Page
@@ -112,6 +113,9 @@ export function Messages(): ReactNode {
             },
           ]}
         />
+      </Card>
+      {from_uid && <Refusals uid={from_uid} />}
+      <Card title={from_uid && t('Stored messages', '已存储的消息')}>
         <List<Message>
           path="messages"
           params={{ channel_type: guessedType, ...params }}
@@ -126,7 +130,7 @@ export function Messages(): ReactNode {
                   {t('See whether it was refused', '查看是否被拒绝')}
                 </Link>
               ) : (
-                t('To find a refused message, enter its client message number.', '被拒绝的消息可按客户端消息编号查找。')
+                !from_uid && t('To find a refused message, enter its sender.', '被拒绝的消息可按发送者查找。')
               )}
             </>
           }
@@ -177,12 +181,15 @@ export function MessagePage(): ReactNode {
     >
       {trace?.stored && <Details channel={channelKey(trace)} id={trace.message_idstr} />}
       <Card title={t('Delivery trace', '消息轨迹')}>
+        <Unreachable nodes={trace?.unreachable} />
         {hasStatus(query.error, 404) ? (
           <Empty>
             {t(
-              'The cluster has no record of this message. It never arrived, was deleted, or was refused too long ago.',
-              '集群中没有这条消息的记录：消息未到达、已删除，或被拒绝的时间过早。',
+              'No node that answered has a record of this message. It may never have arrived, or have been deleted or refused too long ago.',
+              '已响应的节点都没有这条消息的记录：消息可能未到达，或删除、被拒绝的时间过早。',
             )}
+            <br />
+            <span lang="en">({query.error?.message})</span>
           </Empty>
         ) : (
           <Loaded query={query}>{(data) => <Timeline trace={data} />}</Loaded>

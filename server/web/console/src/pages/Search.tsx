@@ -5,7 +5,7 @@ import { t } from '../lib/preferences';
 import { person } from '../lib/profiles';
 import { can, type Grant } from '../lib/session';
 import { url, useParams } from '../lib/url';
-import { Empty, Loaded } from '../ui/feedback';
+import { Empty, Failure, Loaded, Loading } from '../ui/feedback';
 import { Card, Page } from '../ui/layout';
 import { Table } from '../ui/Table';
 import { UserLink } from '../ui/values';
@@ -18,6 +18,8 @@ export function Search(): ReactNode {
   const nothing = query.isSuccess && !Object.values(query.data).some((found) => found.length);
   const similar = useApi<Paged<{ uid: string }>>('users', { q }, { enabled: nothing });
   const users = (nothing ? similar.data?.items : query.data?.users) ?? [];
+  const named = useApi<Paged<Channel>>('channels', { q }, { enabled: nothing && can('channel:r') });
+  const channels = (nothing ? named.data?.items : query.data?.channels) ?? [];
   const further: [Grant, string, string][] = [
     ['user:r', url('/user', { uid: q }), t('Open as a user', '作为用户打开')],
     ['user:r', url('/users', { q }), t('Users containing it', '包含该文本的用户')],
@@ -28,7 +30,7 @@ export function Search(): ReactNode {
   return (
     <Page title={t('Search', '搜索')} hint={<bdi>{q}</bdi>}>
       <Loaded query={query}>
-        {({ channels = [], messages = [] }) => (
+        {({ messages = [] }) => (
           <>
             {users.length > 0 && (
               <Card title={t('Users', '用户')}>
@@ -57,6 +59,8 @@ export function Search(): ReactNode {
                 <Table rows={messages} rowKey={(m) => m.message_id} columns={messageColumns()} />
               </Card>
             )}
+            <Failure error={similar.error ?? named.error} />
+            {(similar.isLoading || named.isLoading) && <Loading />}
             {users.length + channels.length + messages.length === 0 && (
               <Card>
                 <Empty>{t('No exact match.', '没有完全匹配的结果。')}</Empty>

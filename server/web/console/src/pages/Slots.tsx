@@ -1,4 +1,4 @@
-import type { CSSProperties, ReactNode } from 'react';
+import { memo, type CSSProperties, type ReactNode } from 'react';
 import { Link } from 'wouter';
 import { LIVE_MS, post, useApi } from '../lib/api';
 import {
@@ -44,6 +44,15 @@ function Status({ slot, cluster }: SlotProps): ReactNode {
   return <Badge tone={tone}>{text}</Badge>;
 }
 
+const Tile = memo(function Tile(tile: { id: number; tone: Tone; title: string; color: string }): ReactNode {
+  const { id, tone, title, color } = tile;
+  return (
+    <Link href={url('/slot', { id })} className={tone} title={title} style={{ '--node': color } as CSSProperties}>
+      {id}
+    </Link>
+  );
+});
+
 export function SlotMap({ cluster }: { cluster: Cluster }): ReactNode {
   const color = (id: number) => seriesColor(cluster.nodes.findIndex((node) => node.id === id));
   const cells = cluster.slots.map((slot) => ({ ...slot, ...condition(slot, cluster) }));
@@ -55,15 +64,13 @@ export function SlotMap({ cluster }: { cluster: Cluster }): ReactNode {
       <div className="card-body">
         <div className="slot-map">
           {cells.map(({ id, leader, tone, text }) => (
-            <Link
+            <Tile
               key={id}
-              href={url('/slot', { id })}
-              className={tone}
+              id={id}
+              tone={tone}
               title={leader ? `${nodeName(leader)} · ${text}` : text}
-              style={{ '--node': tone === 'bad' ? 'var(--bad)' : color(leader) } as CSSProperties}
-            >
-              {id}
-            </Link>
+              color={tone === 'bad' ? 'var(--bad)' : color(leader)}
+            />
           ))}
         </div>
         <div className="row legend dim">
@@ -160,6 +167,7 @@ export function Slots(): ReactNode {
             <Activity waits={cluster.waits.filter((wait) => wait.key.startsWith('slot'))} />
             <Card>
               <Table
+                unbounded
                 rows={cluster.slots}
                 rowKey={(s) => s.id}
                 columns={slotColumns(cluster)}

@@ -3,17 +3,20 @@ import { count } from '../lib/format';
 import { t } from '../lib/preferences';
 import { Badge, type Tone } from '../ui/feedback';
 import { ChannelLink, SlotLink, Time, UserLink, type ChannelKey } from '../ui/values';
+import { RefusedChannel, type Refusal } from './Refusals';
 
-type Delivery = 'acknowledged' | 'pushed' | 'not_read' | 'offline' | 'unknown';
+type Delivery = 'acknowledged' | 'pushed' | 'not_read' | 'offline' | 'unknown' | 'joined_later';
 
 /** A message that was only ever refused has nothing but `refused`. */
 export interface Trace extends ChannelKey {
   message_idstr: string;
-  from_uid: string;
+  /** Absent if the message is not stored now. */
+  from_uid?: string;
   stored?: { slot: number; message_seq: number; at_ms: number; deleted: boolean } | null;
   webhooks?: Record<string, string>;
   receivers?: Record<Delivery | 'total', number> & { list: { uid: string; state: Delivery; at_ms: number }[] };
-  refused: (ChannelKey & { at_ms: number; uid: string; reason_name: string; cause: string })[];
+  refused: Refusal[];
+  unreachable?: number[];
 }
 
 function deliveries(): [state: Delivery, tone: Tone, title: string, explanation: string][] {
@@ -46,11 +49,17 @@ function deliveries(): [state: Delivery, tone: Tone, title: string, explanation:
     [
       'unknown',
       'neutral',
-      t('No longer recorded', '已无记录'),
+      t('Not known', '无法确定'),
       t(
-        'Deliveries are kept in memory, up to limits.traceMemory.',
-        '投递记录保存在内存中，上限为 limits.traceMemory。',
+        'The cluster cannot tell. A node has restarted, did not answer or has forgotten the delivery (limits.traceMemory), or nothing shows that they were members then.',
+        '集群无法确定：节点已重启、没有响应或已不再保存投递记录（limits.traceMemory），或者无法确认他们当时是否为成员。',
       ),
+    ],
+    [
+      'joined_later',
+      'neutral',
+      t('Joined later', '之后加入'),
+      t('Their present membership began after this message.', '他们当前的成员身份始于这条消息之后。'),
     ],
   ];
 }
@@ -87,16 +96,20 @@ function Step({
 }
 
 function Receivers({ receivers }: { receivers: NonNullable<Trace['receivers']> }): ReactNode {
-  if (!receivers.total)
+  if (!receivers.total && !receivers.joined_later)
     return (
-      <Step tone="warn" title={t('No recipients', '没有接收者')}>
-        {t('The channel has nobody to deliver to.', '频道中没有可投递的成员。')}
+      <Step tone="warn" title={t('No recipients on record', '没有接收者记录')}>
+        {t(
+          'The channel has no other members now, and no delivery is recorded.',
+          '频道目前没有其他成员，也没有投递记录。',
+        )}
       </Step>
     );
   return deliveries()
     .filter(([state]) => receivers[state])
     .map(([state, tone, title, explanation]) => {
       const listed = receivers.list.filter((receiver) => receiver.state === state);
+      const ofAll = state === 'joined_later' ? '' : ` / ${count(receivers.total)}`;
       const more = receivers[state] - listed.length;
       return (
         <Step
@@ -104,7 +117,7 @@ function Receivers({ receivers }: { receivers: NonNullable<Trace['receivers']> }
           tone={tone}
           title={
             <>
-              {title} <Badge tone={tone}>{`${count(receivers[state])} / ${count(receivers.total)}`}</Badge>
+              {title} <Badge tone={tone}>{count(receivers[state]) + ofAll}</Badge>
             </>
           }
         >
@@ -130,12 +143,12 @@ export function Timeline({ trace }: { trace: Trace }): ReactNode {
         .sort((a, b) => a.at_ms - b.at_ms)
         .map((refusal, i) => (
           <Step key={i} tone="bad" ms={refusal.at_ms} title={`${t('Refused', '已拒绝')}: ${refusal.reason_name}`}>
-            <UserLink uid={refusal.uid} /> → <ChannelLink channel={refusal} />: {refusal.cause}
+            <UserLink uid={refusal.uid} /> → <RefusedChannel refusal={refusal} />: {refusal.cause}
           </Step>
         ))}
       {trace.message_idstr && (
         <Step tone="good" title={t('Accepted', '已接收')}>
-          <UserLink uid={trace.from_uid} /> → <ChannelLink channel={trace} />
+          {trace.from_uid && <UserLink uid={trace.from_uid} />} → <ChannelLink channel={trace} />
         </Step>
       )}
       {stored && (

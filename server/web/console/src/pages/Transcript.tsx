@@ -1,20 +1,23 @@
 import { useInfiniteQuery } from '@tanstack/react-query';
-import { useState, type ReactNode } from 'react';
+import { memo, useState, type ReactNode } from 'react';
 import { Link } from 'wouter';
 import { get, type Paged } from '../lib/api';
 import { bytes, payloadText } from '../lib/format';
-import { t } from '../lib/preferences';
+import { language, t } from '../lib/preferences';
 import { person } from '../lib/profiles';
 import { can } from '../lib/session';
+import { useStore } from '../lib/store';
 import { url, useParams, type Params } from '../lib/url';
 import { missingGrant } from '../ui/Action';
 import { Empty, Failure, Loading } from '../ui/feedback';
 import { Card, Page } from '../ui/layout';
+import { SHORT_LIST, useNearby } from '../ui/nearby';
 import { channelKey, Name, Time, UserLink } from '../ui/values';
 import type { Message } from './Messages';
 import { MessageState, RecallOrDelete } from './MessageState';
 
 const PAGE_MESSAGES = 30;
+const ENTRY_PX = 80;
 
 /** The text of a text message, or else the whole payload. */
 export function content(base64: string): string {
@@ -35,7 +38,8 @@ export function RevealAll({ revealed, onChange }: { revealed: boolean; onChange:
   );
 }
 
-function Entry({ message }: { message: Message }): ReactNode {
+const Entry = memo(function Entry({ message }: { message: Message }): ReactNode {
+  useStore(language);
   const { message_id, payload, stream_data } = message;
   return (
     <li>
@@ -59,6 +63,16 @@ function Entry({ message }: { message: Message }): ReactNode {
       {stream_data && <p dir="auto">{payloadText(stream_data)}</p>}
     </li>
   );
+});
+
+function Part({ messages, long }: { messages: Message[]; long: boolean }): ReactNode {
+  const { box, gap } = useNearby(long, messages.length * ENTRY_PX);
+  return (
+    <ol className="transcript" {...box} style={{ height: gap }}>
+      {gap === undefined &&
+        [...messages].reverse().map((message) => <Entry key={message.message_id} message={message} />)}
+    </ol>
+  );
 }
 
 function Transcript({ channel }: { channel: Params }): ReactNode {
@@ -71,7 +85,7 @@ function Transcript({ channel }: { channel: Params }): ReactNode {
     getNextPageParam: (page) => page.next_cursor || undefined,
     gcTime: 0,
   });
-  const messages = data?.pages.flatMap((page) => page.items).reverse();
+  const total = data?.pages.reduce((sum, page) => sum + page.items.length, 0);
   return (
     <Page
       title={String(channel.channel_id ?? '')}
@@ -91,12 +105,10 @@ function Transcript({ channel }: { channel: Params }): ReactNode {
       <Card>
         <Failure error={error} />
         {isPending && <Loading />}
-        {messages?.length === 0 && !hasNextPage && <Empty>{t('No stored messages.', '没有已存储的消息。')}</Empty>}
-        <ol className="transcript">
-          {messages?.map((message) => (
-            <Entry key={message.message_id} message={message} />
-          ))}
-        </ol>
+        {total === 0 && !hasNextPage && <Empty>{t('No stored messages.', '没有已存储的消息。')}</Empty>}
+        {data?.pages
+          .map(({ items }, i) => items.length > 0 && <Part key={i} messages={items} long={total! > SHORT_LIST} />)
+          .reverse()}
       </Card>
     </Page>
   );

@@ -16,7 +16,9 @@ import { channelKey, ChannelLink, SlotLink, type ChannelKey } from '../ui/values
 import { ConnectionList } from './Connections';
 import { EraseUser, ErasureStatus } from './Erasure';
 import { Members } from './Members';
+import { PrivacyCard, type Privacy } from './Privacy';
 import { ProfileCard } from './Profile';
+import { Refusals } from './Refusals';
 
 interface Device {
   device_flag: number;
@@ -25,8 +27,10 @@ interface Device {
   updated_ms: number;
 }
 
-interface User {
+interface User extends Privacy {
   uid: string;
+  known: boolean;
+  erasure_keeps_reports: boolean;
   slot: number;
   banned: boolean;
   send_banned: boolean;
@@ -110,7 +114,13 @@ function Conversations({ uid }: { uid: string }): ReactNode {
   );
 }
 
-function UserActions({ user: { uid, banned } }: { user: User }): ReactNode {
+function UserActions({ user: { uid, banned, known, erasure_keeps_reports } }: { user: User }): ReactNode {
+  const unknown =
+    known === false &&
+    t(
+      'This uid is unknown: it has no token, profile, connection or conversation. Check its spelling, because upper and lower case differ.',
+      '未知的 UID：它没有令牌、资料、连接或会话。请检查拼写，UID 区分大小写。',
+    );
   return (
     <>
       {can('message:r') && (
@@ -140,9 +150,10 @@ function UserActions({ user: { uid, banned } }: { user: User }): ReactNode {
                 '关闭该用户的连接，并在解除封禁前拒绝其登录。令牌和消息会保留。',
               )
         }
+        warning={!banned && unknown}
         run={() => post('user/ban', { uid, banned: !banned })}
       />
-      <EraseUser uid={uid} />
+      <EraseUser uid={uid} warning={unknown} keepsReports={erasure_keeps_reports} />
     </>
   );
 }
@@ -159,6 +170,7 @@ export function UserPage(): ReactNode {
           hint={
             <>
               {t('User in slot', '用户 · 槽')} <SlotLink id={user.slot} />{' '}
+              {user.known === false && <Badge tone="warn">{t('Unknown uid', '未知 UID')}</Badge>}{' '}
               {user.banned && <Badge tone="warn">{t('Banned', '已封禁')}</Badge>}{' '}
               {user.send_banned && <Badge tone="warn">{t('Muted', '已禁言')}</Badge>}
             </>
@@ -166,6 +178,8 @@ export function UserPage(): ReactNode {
         >
           <ErasureStatus uid={uid} />
           <ProfileCard of={person(uid)} />
+          <PrivacyCard of={user} />
+          {can('message:r') && <Refusals uid={uid} />}
           <Devices user={user} />
           {can('connection:r') && (
             <Card title={t('Connections', '连接')}>

@@ -4,7 +4,7 @@ import { createPortal } from 'react-dom';
 import { queries } from '../lib/api';
 import { t } from '../lib/preferences';
 import { can, type Grant } from '../lib/session';
-import { Failure, toast } from './feedback';
+import { Failure, Notice, toast } from './feedback';
 import { Field, submitted, type FieldProps, type FormValues } from './forms';
 
 interface ActionProps {
@@ -14,6 +14,8 @@ interface ActionProps {
   target?: string | number;
   /** What will happen. */
   effect: string;
+  /** A reason to think twice. */
+  warning?: string | false;
   /** Asks for the target's name before it runs. */
   irreversible?: boolean;
   /** Why the action is not possible now. */
@@ -28,7 +30,7 @@ export function missingGrant(grant: Grant): string | undefined {
 }
 
 function Confirmation({ action, onClose }: { action: ActionProps; onClose: () => void }): ReactNode {
-  const { label, target, effect, irreversible, fields, run } = action;
+  const { label, target, effect, warning, irreversible, fields, run } = action;
   const dialog = useRef<HTMLDialogElement>(null);
   const id = useId();
   const [typed, setTyped] = useState('');
@@ -47,7 +49,7 @@ function Confirmation({ action, onClose }: { action: ActionProps; onClose: () =>
     <dialog
       ref={dialog}
       aria-labelledby={`${id}title`}
-      aria-describedby={`${id}effect`}
+      aria-describedby={`${id}warning ${id}effect`}
       onClose={onClose}
       onCancel={(event) => mutation.isPending && event.preventDefault()}
     >
@@ -55,6 +57,11 @@ function Confirmation({ action, onClose }: { action: ActionProps; onClose: () =>
         <h2 id={`${id}title`}>
           {label} <bdi className="dim">{target}</bdi>
         </h2>
+        {warning && (
+          <div id={`${id}warning`}>
+            <Notice tone="warn">{warning}</Notice>
+          </div>
+        )}
         <p id={`${id}effect`}>
           {effect} {irreversible && <strong>{t('This cannot be undone.', '此操作无法撤销。')}</strong>}
         </p>

@@ -6,9 +6,9 @@ import { count } from '../lib/format';
 import { t } from '../lib/preferences';
 import { url, type Params } from '../lib/url';
 import { Failure, Loading, Unreachable } from './feedback';
-import { Export, Table, type TableProps } from './Table';
+import { Export, PART_ROWS, Table, type TableProps } from './Table';
 
-const PAGE_ROWS = 50;
+const PAGE_ROWS = PART_ROWS;
 const EXPORT_PAGE_ROWS = 500;
 const EXPORT_MAX_ROWS = 200_000;
 
@@ -61,7 +61,12 @@ function Pages<T>({ path, params, every, ...table }: ListProps<T>): ReactNode {
       <Failure error={error} />
       <Unreachable nodes={data?.pages.at(-1)?.unreachable} />
       {data && (
-        <Table {...table} rows={rows} empty={hasNextPage ? t('No match so far.', '暂未找到结果。') : table.empty} />
+        <Table
+          {...table}
+          unbounded
+          rows={rows}
+          empty={hasNextPage ? t('No match so far.', '暂未找到结果。') : table.empty}
+        />
       )}
       <footer>
         <span className="dim grow" aria-busy={searching}>

@@ -1,12 +1,17 @@
 import { ArrowDownTrayIcon } from '@heroicons/react/24/outline';
 import { useMutation } from '@tanstack/react-query';
-import type { Key, ReactNode } from 'react';
+import { memo, type Key, type ReactNode } from 'react';
 import { csv, download, type Value } from '../lib/csv';
 import { NONE } from '../lib/format';
 import { t } from '../lib/preferences';
 import { profiles } from '../lib/profiles';
 import { Empty, Failure } from './feedback';
+import { SHORT_LIST, useNearby } from './nearby';
 import { Name, Time, type ChannelKey } from './values';
+
+/** As many as a page of a List, so that its refresh moves no row into another part. */
+export const PART_ROWS = 50;
+const ROW_PX = 42;
 
 export interface Column<T> {
   title: string;
@@ -27,6 +32,8 @@ export interface TableProps<T> {
   rowKey: (row: T, index: number) => Key;
   actions?: (row: T) => ReactNode;
   empty?: ReactNode;
+  /** It can have very many rows, so only those near the window are drawn. */
+  unbounded?: boolean;
 }
 
 function cell<T>(column: Column<T>, row: T): ReactNode {
@@ -38,9 +45,58 @@ function cell<T>(column: Column<T>, row: T): ReactNode {
   return value === '' ? NONE : value;
 }
 
-export function Table<T>({ rows, columns, rowKey, actions, empty }: TableProps<T> & { rows: T[] }): ReactNode {
+function className<T>(column: Column<T>): string | undefined {
+  if (column.format) return 'number';
+  return column.wrap ? 'wrap' : undefined;
+}
+
+function Cells<T>({ row, columns, actions }: Pick<TableProps<T>, 'columns' | 'actions'> & { row: T }): ReactNode {
+  return (
+    <tr>
+      {columns.map((column, i) => (
+        <td key={i} className={className(column)} data-title={column.title}>
+          {column.named ? (
+            <div>
+              {cell(column, row)}
+              <Name of={column.named(row)} />
+            </div>
+          ) : (
+            cell(column, row)
+          )}
+        </td>
+      ))}
+      {actions && <td className="actions">{actions(row)}</td>}
+    </tr>
+  );
+}
+
+/** A query keeps the objects of unchanged rows, so a refresh or a further page does not draw them again. */
+const Row = memo(Cells) as typeof Cells;
+
+function Part<T>({
+  rows,
+  first,
+  columns,
+  rowKey,
+  actions,
+  unbounded,
+}: TableProps<T> & { rows: T[]; first: number }): ReactNode {
+  const own = rows.slice(first, first + PART_ROWS);
+  const { box, gap } = useNearby(!!unbounded && rows.length > SHORT_LIST, own.length * ROW_PX);
+  return (
+    <tbody {...box}>
+      {gap === undefined ? (
+        own.map((row, i) => <Row key={rowKey(row, first + i)} row={row} columns={columns} actions={actions} />)
+      ) : (
+        <tr aria-hidden style={{ height: gap }} />
+      )}
+    </tbody>
+  );
+}
+
+export function Table<T>(props: TableProps<T> & { rows: T[] }): ReactNode {
+  const { rows, columns, actions, empty } = props;
   if (!rows.length) return <Empty>{empty ?? t('Nothing found.', '没有结果。')}</Empty>;
-  const className = (column: Column<T>) => (column.format ? 'number' : column.wrap ? 'wrap' : undefined);
   return (
     <div className="table" tabIndex={0}>
       <table>
@@ -58,25 +114,9 @@ export function Table<T>({ rows, columns, rowKey, actions, empty }: TableProps<T
             )}
           </tr>
         </thead>
-        <tbody>
-          {rows.map((row, index) => (
-            <tr key={rowKey(row, index)}>
-              {columns.map((column, i) => (
-                <td key={i} className={className(column)} data-title={column.title}>
-                  {column.named ? (
-                    <div>
-                      {cell(column, row)}
-                      <Name of={column.named(row)} />
-                    </div>
-                  ) : (
-                    cell(column, row)
-                  )}
-                </td>
-              ))}
-              {actions && <td className="actions">{actions(row)}</td>}
-            </tr>
-          ))}
-        </tbody>
+        {Array.from({ length: Math.ceil(rows.length / PART_ROWS) }, (_, i) => (
+          <Part key={i} {...props} first={i * PART_ROWS} />
+        ))}
       </table>
     </div>
   );

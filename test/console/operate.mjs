@@ -1,6 +1,7 @@
 import assert from 'node:assert/strict';
 import { Server } from '../sdk/server.mjs';
 import { eventually } from '../sdk/suite.mjs';
+import { GROUP } from './site.mjs';
 
 export const operations = {
   async dead_letters_are_replayed({ site, ui, page }) {

@@ -119,8 +119,9 @@ CASES = {
     "/cluster/channels": [*per_chat(lambda chat: {**chat, **LIMIT}), Case("all", LIMIT, scans=BY_AGE)],
     "/cluster/nodes/{id}/channels": [Case("all", LIMIT, scans=BY_AGE)],
     **dict.fromkeys(["/connz", "/varz", "/manager/v1/connections", "/manager/v1/logs", "/manager/v1/audit",
-                     "/manager/v1/audit/node", "/manager/v1/webhooks/dead", "/manager/v1/refusals",
-                     "/manager/v1/refusals/node"], NOT_IN_THE_STORE),
+                     "/manager/v1/audit/node", "/manager/v1/webhooks/dead"], NOT_IN_THE_STORE),
+    **dict.fromkeys(["/manager/v1/refusals", "/manager/v1/refusals/node"],
+                    [Case("in memory", {"from_uid": "bob", **LIMIT}, empty=True)]),
 }
 
 

@@ -162,7 +162,7 @@ static sqlite3_stmt *index_prepare(struct ft_db *db, const char *sql)
     return statement;
 }
 
-/* A file of another format, or with other fields, counts as damaged. */
+/* A file of another format, or with other fields, is as useless as a damaged one. */
 static void index_check_schema(struct ft_db *db, const struct wk_fulltext *f)
 {
     sqlite3_stmt *statement = index_prepare(db, "PRAGMA user_version");
@@ -180,6 +180,7 @@ static void index_check_schema(struct ft_db *db, const struct wk_fulltext *f)
                                      wanted));
     } else if (found != wanted) {
         db->error = SQLITE_NOTADB;
+        db->is_outdated = true;
     }
 }
 

@@ -42,6 +42,8 @@ bool ft_reopen(struct wk_fulltext *f, bool rebuild)
     f->damaged = false;
     ft_close(&f->writer);
     const bool ok = !rebuild || ft_delete_files(f);
+    if (rebuild)
+        f->rebuild_began_ms = wk_now_ms();
     (void)wk_folder_make(f->folder); /* opening reports a failure */
     ft_open(&f->writer, f);
     for (size_t i = 0; i < f->n_readers; i++) {
@@ -64,11 +66,28 @@ void ft_repair(struct wk_fulltext *f)
 {
     if (!f->writer.sql || (f->writer.error && !ft_is_damaged(&f->writer)))
         (void)ft_reopen(f, false);
-    if (f->damaged || ft_is_damaged(&f->writer)) {
+    if (!f->damaged && !ft_is_damaged(&f->writer))
+        return;
+    if (f->writer.is_outdated)
+        wk_service_logf(f->log, WKIM_LOG_INFO, "search_index_rebuilding",
+                        "text=\"another release wrote it, or search.fields has changed\"");
+    else
         wk_service_logf(f->log, WKIM_LOG_WARN, "search_index_rebuilding",
-                        "text=\"it is damaged, or its format or search.fields has changed\"");
-        (void)ft_reopen(f, true);
-    }
+                        "text=\"its file cannot be read\"");
+    (void)ft_reopen(f, true);
+}
+
+/* A rebuild ends when each slot of this index has been read to its end once. */
+static void indexer_note_rebuilt(struct wk_fulltext *f)
+{
+    if (!f->rebuild_began_ms)
+        return;
+    for (const struct ft_slot *s = f->slots; s < f->slots + f->n_slots; s++)
+        if (!s->foreign && !s->written.applied && !s->written.complete_us)
+            return;
+    wk_service_logf(f->log, WKIM_LOG_INFO, "search_index_rebuilt", "took_ms=%llu",
+                    (unsigned long long)(wk_now_ms() - f->rebuild_began_ms));
+    f->rebuild_began_ms = 0;
 }
 
 /* How many pages of the feed fit on the disk.  Chat resumes only a quarter above the reserve, so
@@ -125,6 +144,7 @@ static uint64_t indexer_round(struct wk_fulltext *f)
     indexer_report(f, f->writer.error ? WK_FULLTEXT_FAILING : WK_FULLTEXT_WELL);
     if (f->writer.error)
         return failed_before ? RETRY_MS : UPKEEP_MS;
+    indexer_note_rebuilt(f);
     return more ? 0 : BATCH_MS;
 }
 

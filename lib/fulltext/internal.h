@@ -69,6 +69,7 @@ struct ft_db {
     sqlite3_stmt *statements[FT_STATEMENTS];
     int64_t pending; /* the first row of `source` that FTS5 has not seen; 0: none */
     int error;       /* the first SQLite error; later statements do nothing */
+    bool is_outdated; /* That error only means another format, or other fields. */
     size_t stage;    /* of the compaction; 0: none is under way */
     int64_t compacted_span;
 };
@@ -136,6 +137,7 @@ struct wk_fulltext {
 
     pthread_mutex_t write_lock; /* taken before any other */
     struct ft_db writer;
+    uint64_t rebuild_began_ms; /* 0: no rebuild is under way */
     wkim_queue *pages;
     uint32_t n_reads, next_slot, visited;
     uint64_t pass_us, pass_bytes; /* when the last pass began, and what the log had written */

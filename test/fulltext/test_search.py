@@ -207,6 +207,7 @@ class Search(Case):
             self.node.start()
             self.finds("lasting", ids)
             self.assertEqual((self.node.root / "out.log").read_text().count("search_index_rebuilding"), rebuilds)
+            srv.wait_for(lambda n=rebuilds: (self.node.root / "out.log").read_text().count("search_index_rebuilt") == n)
 
     def test_an_index_of_the_first_format_is_rebuilt(self):
         self.begin()
@@ -230,6 +231,14 @@ class Search(Case):
         self.finds("lasting 消", ids)
         self.assertIn("search_index_rebuilding", self.node.tail(200))
         self.assertNotIn(b"xylophone", b"".join(file.read_bytes() for file in path.parent.iterdir()))
+
+    def test_a_rebuild_logs_its_cause_and_its_end(self):
+        self.begin()
+        ids = [self.say("lasting")]
+        self.restart(on=True, fields=["content", "title"])
+        self.finds("lasting", ids)
+        srv.wait_for(lambda: "search_index_rebuilt" in self.node.tail(200))
+        self.assertRegex(self.node.tail(200), 'info .*search_index_rebuilding text="another release wrote it, or search.fields has changed"')
 
     def restart(self, **search):
         self.node.stop()

@@ -121,6 +121,7 @@ int wk_ask_bytes(const wkim_config *cfg, const char *path, const char *body, str
         ask_explain_failure(cfg, status);
     if (f)
         (void)fclose(f);
+    a->status = status;
     a->connection = e;
     if (!a->keeps)
         wk_ask_end(a);

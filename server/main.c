@@ -102,7 +102,7 @@ static int main_run(struct server *s, int argc, char **argv)
         return rc;
     switch (o->command) {
     case WK_COMMAND_CHECK: return main_check(s);
-    case WK_COMMAND_STATUS: return wk_status_print(s->config, o->ok_to_stop);
+    case WK_COMMAND_STATUS: return wk_status_command(s->config, o);
     case WK_COMMAND_LEAVE:
     case WK_COMMAND_STAY:
     case WK_COMMAND_REMOVE:

@@ -33,7 +33,8 @@ static const struct {
     {"strict-config", 0, SWITCH(strict), "           warnings are errors, except advice on compat"},
     {"verbose", 'v', SWITCH(verbose),
      "           check-config: print every value; dev: print the log"},
-    {"timeout", 0, 1, O_TIMEOUT, 0, "SECONDS    stop: wait this long before killing (30)"},
+    {"timeout", 0, 1, O_TIMEOUT, 0,
+     "SECONDS    stop: wait this long before killing (30); status --wait: give up (300)"},
     {"data", 0, TEXT(data), "DIR        check-data, repair-data, restore, export: the dataDir"},
     {"online", 0, SWITCH(online),
      "           restore: into the running, empty cluster of this node"},
@@ -76,6 +77,8 @@ static const struct {
     {"yes", 0, SWITCH(yes), "           proceed, recover: do not ask for confirmation"},
     {"ok-to-stop", 0, SWITCH(ok_to_stop),
      "           status: exit 0 only if every slot keeps serving when this node stops now"},
+    {"wait", 0, SWITCH(wait),
+     "           status: first wait until the cluster is at rest and the exit code is 0"},
     {"help", 'h', 0, O_HELP, 0, "           this text"},
     {"version", 0, 0, O_VERSION, 0, "           print the version"},
 };
@@ -207,7 +210,7 @@ static int options_take_value(struct wk_options *o, size_t i, const char *value)
         seconds = strtol(value, &end, 10);
         if (end == value || (*end && strcmp(end, "s") != 0) || seconds < 0 || seconds > 86400)
             return options_bad("--timeout needs seconds, not", value);
-        o->stop_timeout_s = (int)seconds;
+        o->stop_timeout_s = o->wait_timeout_s = (int)seconds;
         return 0;
     default: return options_bad("unknown flag", value);
     }
@@ -381,6 +384,7 @@ static int options_check_command(const struct wk_options *o)
                {"--yes", o->yes, recovers || o->command == WK_COMMAND_PROCEED},
                {"--merge", o->merge, imports || o->command == WK_COMMAND_VERIFY},
                {"--ok-to-stop", o->ok_to_stop, o->command == WK_COMMAND_STATUS},
+               {"--wait", o->wait, o->command == WK_COMMAND_STATUS},
                {"--out", o->out != NULL, exports || o->command == WK_COMMAND_INIT},
                {"--since", o->since != NULL, exports}};
 
@@ -399,6 +403,7 @@ int wk_options_parse(struct wk_options *o, int argc, char **argv)
 
     memset(o, 0, sizeof(*o));
     o->stop_timeout_s = 30;
+    o->wait_timeout_s = 300;
     o->restic_options = (const char *const *)argv + argc;
     for (int a = 1; a < argc; a++) {
         const char *arg = argv[a], *value;

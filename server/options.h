@@ -71,8 +71,8 @@ struct wk_options {
     int yes;                                      /* proceed, recover */
     int online, rehearsal;                        /* restore */
     const char *skip_seq;                         /* restore: digits; NULL: not given */
-    int ignore_missing, daemon, no_stdout, strict, verbose, ok_to_stop;
-    int stop_timeout_s;
+    int ignore_missing, daemon, no_stdout, strict, verbose, ok_to_stop, wait;
+    int stop_timeout_s, wait_timeout_s;
 };
 
 /* 0, or the exit code for a bad command line; the reason was printed on standard error. */

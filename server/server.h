@@ -36,7 +36,7 @@ void wk_report_stats(struct server *s);
 
 /* status.c: nodes, and what they wait for, as the server with this configuration tells.  The exit
  * code: 0 all is well, 1 something is waited for, 2 no server answers. */
-int wk_status_print(const wkim_config *cfg, int ok_to_stop);
+int wk_status_command(const wkim_config *cfg, const struct wk_options *o);
 /* change.c: leave, stay, remove, discard, lead, move.  The exit code: 0 done, 1 refused, 2 no
  * server answers. */
 int wk_change(const wkim_config *cfg, const struct wk_options *o);
@@ -56,6 +56,7 @@ struct wk_asked {
     bool quiet;   /* failures are not printed */
     char *text;   /* the answer; owned, also after a failure */
     size_t n;
+    long status;      /* of HTTP; 0: there was no answer */
     bool keeps;       /* further calls use the same connection, until wk_ask_end */
     void *connection; /* NULL at first */
 };

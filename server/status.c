@@ -5,104 +5,23 @@
 #include <jansson.h>
 #include <stdio.h>
 #include <stdlib.h>
-#include <string.h>
 #include <time.h>
+#include <unistd.h>
 
-static long long status_number(const json_t *o, const char *name)
-{
-    return json_integer_value(json_object_get(o, name));
-}
+#define WAIT_MAX_S 300 /* of one request */
+#define ANSWER_S 15    /* beyond its wait */
+#define PAUSE_US 250000
 
-static void status_print_nodes(const json_t *nodes, int zones)
-{
-    json_t *node;
-    size_t i;
-
-    printf("%-6s %-8s %-10s %8s %8s  %-21s  %s\n", "node", "state", "answers", "replicas", "leads",
-           "address", zones ? "version  zone" : "version");
-    json_array_foreach (nodes, i, node) {
-        const char *version = json_string_value(json_object_get(node, "app_version"));
-
-        printf("%-6lld %-8s %-10s %8lld %8lld  %-21s  %-*s%s\n", status_number(node, "id"),
-               json_string_value(json_object_get(node, "state")),
-               json_is_true(json_object_get(node, "linked")) ? "yes" : "no",
-               status_number(node, "replicas"), status_number(node, "leads"),
-               json_string_value(json_object_get(node, "addresses")), zones ? 9 : 0,
-               version ? version : "?",
-               zones ? json_string_value(json_object_get(node, "zone")) : "");
-    }
-}
-
-static void status_print_level(const json_t *all)
-{
-    const long long level = status_number(all, "level");
-    int can_rise = 1;
-    json_t *node;
-    size_t i;
-
-    json_array_foreach (json_object_get(all, "nodes"), i, node)
-        can_rise &= status_number(node, "level") > level;
-    if (level)
-        printf("feature level %lld%s\n", level,
-               can_rise ? "; `wkim-server upgrade` enables the newer features" : "");
-}
-
-static void status_print_warnings(const json_t *nodes)
-{
-    json_t *node, *warning;
-    size_t i, k;
-
-    json_array_foreach (nodes, i, node) {
-        json_array_foreach (json_object_get(node, "warnings"), k, warning)
-            printf("warning: %s\n", json_string_value(warning));
-    }
-}
+/* The server's two answers, and what the library makes of them.  All are owned. */
+struct status {
+    json_t *all, *health, *answer;
+};
 
 static const char *status_text(const json_t *o, const char *name)
 {
     const char *text = json_string_value(json_object_get(o, name));
 
     return text ? text : "";
-}
-
-static int status_lists(const json_t *health, const char *text)
-{
-    json_t *problem;
-    size_t i;
-
-    json_array_foreach (json_object_get(health, "reasons"), i, problem)
-        if (strstr(status_text(problem, "text"), text))
-            return 1;
-    return 0;
-}
-
-static void status_print_problem(const json_t *problem)
-{
-    const time_t since = (time_t)(status_number(problem, "since_ms") / 1000);
-    char date[32];
-    struct tm tm;
-
-    printf("- %s", status_text(problem, "text"));
-    if (since && gmtime_r(&since, &tm) && strftime(date, sizeof(date), "%F %T UTC", &tm))
-        printf(" (%s since %s)", status_text(problem, "severity"), date);
-    if (*status_text(problem, "advice"))
-        printf("\n  %s See %s", status_text(problem, "advice"), status_text(problem, "manual"));
-    printf("\n");
-}
-
-/* The verdict is a second answer of the server, and may no longer have the reason. */
-static void status_print_reasons(const json_t *all, const json_t *health, long long unserved)
-{
-    json_t *wait;
-    size_t i;
-
-    json_array_foreach (json_object_get(all, "waits"), i, wait)
-        if (health && !status_lists(health, status_text(wait, "text")))
-            status_print_problem(wait);
-    if (unserved)
-        printf("- this node knows no leader for %lld slots yet\n", unserved);
-    else if (json_is_false(json_object_get(all, "ready")))
-        printf("- this node does not serve all slots yet\n");
 }
 
 /* What the library makes of the server's answers; owned.  NULL after saying why not. */
@@ -124,74 +43,111 @@ static json_t *status_judge(const wkim_config *cfg, const json_t *all, const jso
 }
 
 /* Returns the exit code. */
-static int status_print_answer(const json_t *answer)
+static int status_print(const struct status *s, const struct wk_options *o)
 {
-    const int may_stop = json_is_true(json_object_get(answer, "may_stop"));
+    const bool settled = json_is_true(json_object_get(s->answer, "settled"));
+    const bool may_stop = json_is_true(json_object_get(s->answer, "may_stop"));
+    const json_t *waits = json_object_get(s->all, "waits");
 
-    if (may_stop)
+    printf("%s", status_text(s->answer, "overview"));
+    wk_replicas_print(s->all);
+    printf("%s", status_text(s->answer, "findings"));
+    if (json_is_false(json_object_get(s->all, "at_rest"))) {
+        printf("the cluster is not at rest after %d s, and waits for this:\n", o->wait_timeout_s);
+        for (size_t i = 0; i < json_array_size(waits); i++)
+            printf("- %s\n", status_text(json_array_get(waits, i), "text"));
+        return 1;
+    }
+    if (o->ok_to_stop && may_stop)
         printf("this node may be stopped\n");
-    else
-        printf("do not stop this node: %s\n", status_text(answer, "reason"));
-    return !may_stop;
+    else if (o->ok_to_stop)
+        printf("do not stop this node: %s\n", status_text(s->answer, "reason"));
+    else if (settled && json_array_size(json_object_get(s->all, "nodes")) > 1 &&
+             json_integer_value(json_object_get(s->health, "groups_needing_node")))
+        printf("note: slots stop while this node is down, until they have three replicas\n");
+    return o->ok_to_stop ? !may_stop : !settled;
 }
 
-int wk_status_print(const wkim_config *cfg, int ok_to_stop)
+static void status_clear(struct status *s)
 {
-    json_t *all, *item, *health = NULL;
-    size_t i, served = 0;
+    json_decref(s->answer);
+    json_decref(s->health);
+    json_decref(s->all);
+    *s = (struct status){ 0 };
+}
 
-    if (wk_ask(cfg, "/cluster/status", NULL, &all) != 0)
-        return 2;
-    if (wk_ask(cfg, "/cluster/health", NULL, &health) != 0) {
-        json_decref(all);
-        return 2;
+/* Adds the verdict to s->all.  False after saying why not. */
+static bool status_complete(const wkim_config *cfg, struct status *s)
+{
+    if (wk_ask(cfg, "/cluster/health", NULL, &s->health) == 0)
+        s->answer = status_judge(cfg, s->all, s->health);
+    return s->answer != NULL;
+}
+
+static long long status_now_ms(void)
+{
+    struct timespec now;
+
+    (void)clock_gettime(CLOCK_MONOTONIC, &now);
+    return now.tv_sec * 1000LL + now.tv_nsec / 1000000;
+}
+
+/* One request for the barrier, which sets *out if it succeeds.  Returns the HTTP status, or 0. */
+static long status_ask_barrier(const wkim_config *cfg, long long left_ms, bool quiet, json_t **out)
+{
+    const long long left_s = left_ms > 0 ? (left_ms + 999) / 1000 : 0;
+    const long wait_s = left_s < WAIT_MAX_S ? (long)left_s : WAIT_MAX_S;
+    struct wk_asked asked = { .seconds = wait_s + ANSWER_S, .quiet = quiet };
+    char path[48];
+
+    (void)snprintf(path, sizeof(path), "/cluster/status?wait=%ld", wait_s);
+    if (wk_ask_bytes(cfg, path, NULL, &asked) == 0)
+        *out = json_loadb(asked.text, asked.n, 0, NULL);
+    free(asked.text);
+    return asked.status;
+}
+
+/* Asks until the answer is yes or the time is over.  A server that is starting or restarting is
+ * waited for too.  False after saying why there is no answer. */
+static bool status_await(const wkim_config *cfg, const struct wk_options *o, struct status *s)
+{
+    long long until_ms = status_now_ms() + o->wait_timeout_s * 1000LL;
+
+    for (;; (void)usleep(PAUSE_US)) {
+        const long long left_ms = until_ms - status_now_ms();
+
+        status_clear(s);
+        const long code = status_ask_barrier(cfg, left_ms, left_ms > 0, &s->all);
+
+        if (code == 200 && !json_is_boolean(json_object_get(s->all, "at_rest"))) {
+            fprintf(stderr, "wkim-server: the server is of an earlier release, which cannot "
+                            "wait: ask a node of this release, or leave out --wait\n");
+            return false;
+        }
+        if (!s->all && left_ms <= 0)
+            return false;
+        if (code >= 400 && code < 500) /* The next request prints the refusal. */
+            until_ms = 0;
+        if (!s->all)
+            continue;
+        const bool is_judged = status_complete(cfg, s);
+        const bool is_yes =
+            json_is_true(json_object_get(s->all, "at_rest")) &&
+            json_is_true(json_object_get(s->answer, o->ok_to_stop ? "may_stop" : "settled"));
+
+        if (is_yes || status_now_ms() >= until_ms)
+            return is_judged;
     }
-    json_t *answer = status_judge(cfg, all, health);
+}
 
-    if (!answer) {
-        json_decref(health);
-        json_decref(all);
-        return 2;
-    }
-    json_array_foreach (json_object_get(all, "slots"), i, item)
-        served += status_number(item, "leader") != 0;
-    const long long slots = status_number(all, "slot_count");
-    const json_t *ready = json_object_get(all, "ready");
-    const int fine = json_is_true(json_object_get(answer, "settled"));
+int wk_status_command(const wkim_config *cfg, const struct wk_options *o)
+{
+    struct status s = { 0 };
+    const bool has_answer =
+        o->wait ? status_await(cfg, o, &s)
+                : wk_ask(cfg, "/cluster/status", NULL, &s.all) == 0 && status_complete(cfg, &s);
+    const int code = has_answer ? status_print(&s, o) : 2;
 
-    const long long leader = status_number(all, "controller");
-    char who[32] = "no node";
-
-    if (leader)
-        snprintf(who, sizeof(who), "node %lld", leader);
-    printf("%zu of %lld slots are served, %s leads the cluster\n", served, slots, who);
-    status_print_nodes(json_object_get(all, "nodes"),
-                       status_number(json_object_get(all, "replication"), "zones") > 0);
-    wk_replicas_print(all);
-    json_array_foreach (json_object_get(health, "nodes"), i, item)
-        if (*status_text(item, "text"))
-            printf("storage of %lld: %s\n", status_number(item, "id"), status_text(item, "text"));
-    status_print_level(all);
-    printf("verdict: %s\n", status_text(health, "verdict"));
-    if (!fine)
-        printf("this node %s clients (/health: %s)\n",
-               json_is_true(ready) || json_is_true(json_object_get(health, "ready"))
-                   ? "still accepts" : "cannot serve", json_is_true(ready) ? "ok" : "error");
-    status_print_warnings(json_object_get(all, "nodes"));
-    json_array_foreach (json_object_get(all, "warnings"), i, item)
-        if (!status_lists(health, json_string_value(item)))
-            printf("warning: %s\n", json_string_value(item));
-    json_array_foreach (json_object_get(health, "reasons"), i, item)
-        status_print_problem(item);
-    if (!json_is_true(json_object_get(answer, "fault")))
-        status_print_reasons(all, health, slots - (long long)served);
-    const int code = ok_to_stop ? status_print_answer(answer) : !fine;
-
-    if (!ok_to_stop && fine && json_array_size(json_object_get(all, "nodes")) > 1 &&
-        status_number(health, "groups_needing_node"))
-        printf("note: slots stop while this node is down, until they have three replicas\n");
-    json_decref(answer);
-    json_decref(health);
-    json_decref(all);
+    status_clear(&s);
     return code;
 }

@@ -234,9 +234,9 @@ WKIM_API int wkim_node_health(wkim_node *n, wkim_queue *q, uint64_t tag);
  * it about their replicas, disks and threads.  A remote node must have exactly one URL, else
  * WKIM_EINVAL. */
 WKIM_API int wkim_node_may_stop(wkim_node *n, wkim_queue *q, uint64_t tag);
-/* Gives the same answer from the bodies of a server's GET /cluster/status and GET /cluster/health.
- * cfg is any configuration, and has no effect.  Owned: wkim_text_free.  WKIM_EINVAL: a text is not
- * such a body. */
+/* Gives the same answer from the bodies of a server's GET /cluster/status and GET /cluster/health,
+ * with the texts `overview` and `findings` that `wkim-server status` prints.  cfg is any
+ * configuration, and has no effect.  Owned: wkim_text_free.  WKIM_EINVAL: it is no such body. */
 WKIM_API int wkim_status_judge(const wkim_config *cfg, const char *status, const char *health,
                                char **out);
 enum wkim_verify_action {

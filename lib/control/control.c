@@ -46,7 +46,11 @@ static void control_note_leaderless(struct wk_control *k)
     struct wk_note note = { .kind = WK_NOTE_CONTROLLER_LEADERLESS, .n_nodes = p->n_wanted };
 
     memcpy(note.nodes, p->wanted, p->n_wanted * sizeof(note.nodes[0]));
-    if (k->opt.awaits_election && k->opt.awaits_election(k->opt.user, p))
+    const bool elects = k->opt.awaits_election && k->opt.awaits_election(k->opt.user, p);
+
+    if (elects && k->opt.has_served(k->opt.user))
+        note = (struct wk_note){ .kind = WK_NOTE_CONTROLLER_CHANGES };
+    else if (elects)
         note = (struct wk_note){ .kind = WK_NOTE_NODE_STARTING, .node = k->own.id };
     wk_control_note(k, &(struct wk_notes){ .p = &note, .n = 1, .max = 1 });
 }

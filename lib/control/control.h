@@ -42,6 +42,7 @@ struct wk_control_options {
     /* Whether this node has started too recently to miss the leader of a group with this place.
      * NULL: never.  @a shard */
     bool (*awaits_election)(void *user, const struct wk_members_place *place);
+    bool (*has_served)(void *user); /* It has been ready once.  Given with awaits_election. */
     /* Appends the addresses of a node of the list, each after a blank.  May be NULL.  @a shard */
     void (*addresses)(void *user, uint16_t id, struct wk_buf *out);
     /* Whether the node runs although it has no link, because one side refuses the other; and why.
@@ -97,6 +98,9 @@ struct wk_control_wait {
     struct wk_note awaited;
 };
 struct wk_control_wait wk_control_wait(struct wk_control *k); /* any thread */
+/* Whether this node leads the group, and has found its members to be those of the newest metadata.
+ * Any thread */
+bool wk_control_is_as_placed(struct wk_control *k, uint32_t slot);
 /* Ends the wait at the next beat, if it is still of this kind.  Any thread */
 void wk_control_proceed(struct wk_control *k, enum wk_control_wait_kind kind);
 /* A member discards the founders that its cluster still awaits.  Any thread */

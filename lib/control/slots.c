@@ -2,6 +2,7 @@
  * leader of a slot moves its members towards it, one step at a time (members/step.h).  @shard */
 #include "control/internal.h"
 #include "base/cores.h"
+#include "base/hold.h"
 #include "cluster/force.h"
 #include "cluster/quiet.h"
 #include "cluster/standing.h"
@@ -21,6 +22,16 @@ uint64_t wk_control_slots_version(const struct wk_control *k)
         version = v < version ? v : version;
     }
     return version;
+}
+
+bool wk_control_is_as_placed(struct wk_control *k, uint32_t slot)
+{
+    const uint32_t i = slot == WK_SLOT_CONTROL ? wk_cluster_slot_count(k->cluster) : slot;
+
+    pthread_mutex_lock(&k->lock);
+    const uint64_t version = k->newest ? k->newest->m.version : UINT64_MAX;
+    pthread_mutex_unlock(&k->lock);
+    return wk_control_slots_version(k) >= version && (atomic_load(&k->slots[i]) & 0xff) == 1;
 }
 
 /* ---- replicas -------------------------------------------------------------------------------- */
@@ -100,6 +111,8 @@ static bool slots_step(struct wk_control_shard *p, struct wk_slot *s, uint32_t s
     }
     slots_count_out(m, &st);
     if (leader && wk_cluster_declines_lead(p->k->cluster, leader->id, p->shard->now_ms))
+        leader = NULL;
+    if (leader && leader->id != p->k->own.id && wk_is_held("balancing"))
         leader = NULL;
     wk_members_conf(m, &ms->place, &wanted);
     const bool stands_in = wk_standing_steer(s, &st, &wanted);

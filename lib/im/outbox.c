@@ -114,6 +114,25 @@ int im_outbox_done_apply(struct im_slot *is, struct wk_txn *txn, const struct im
     return WKIM_OK;
 }
 
+static int outbox_note_index(void *index, uint64_t id, wkim_slice body)
+{
+    (void)body;
+    *(uint64_t *)index = id >> 16;
+    return 1;
+}
+
+int im_outbox_oldest(struct wk_store *store, uint32_t slot, uint64_t *index)
+{
+    struct im_restore_state restored = { .index_offset = 0 };
+    uint64_t first = UINT64_MAX;
+    int rc = im_restored_get(store, slot, &restored);
+
+    if (rc == WKIM_OK)
+        rc = wk_outbox_scan(store, slot, 0, outbox_note_index, &first);
+    *index = first > restored.index_offset ? first - restored.index_offset : 0;
+    return rc < 0 ? rc : first != UINT64_MAX;
+}
+
 /* ---- memory ---------------------------------------------------------------------------------- */
 
 static struct part *outbox_part_at(const struct wk_list *n)

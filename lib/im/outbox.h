@@ -42,6 +42,9 @@ int im_outbox_done_apply(struct im_slot *is, struct wk_txn *txn, const struct im
 void im_outbox_recover(struct im_slot *is);
 void im_outbox_drop_all(struct im_slot *is);
 
+/* 1 with the log index of the oldest row in the store, which is 0 if a restore brought the row;
+ * 0 if there is none; or an error.  Any thread */
+int im_outbox_oldest(struct wk_store *store, uint32_t slot, uint64_t *index);
 /* Appends an ENSURE for one user to a list of effects.  Any thread */
 void im_effect_add(struct wk_buf *effects, const struct im_effect_spec *e, wkim_slice uid);
 /* On the leader, between rounds: sends such a list, which the slot's present rows call for, behind

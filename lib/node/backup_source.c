@@ -2,7 +2,7 @@
 #include "backup/dedup.h"
 #include "base/thread.h"
 #include "cluster/standing.h"
-#include "im/restored.h"
+#include "im/outbox.h"
 #include "node/data.h"
 #include "node/files/check.h"
 #include "store/level.h"
@@ -54,13 +54,6 @@ static struct snapshot *source_find(struct wk_snapshots *s, uint16_t asker)
     return NULL;
 }
 
-static int source_first_effect(void *index, uint64_t id, wkim_slice body)
-{
-    (void)body;
-    *(uint64_t *)index = id >> 16;
-    return 1;
-}
-
 static int source_take(struct wk_snapshots *s, const struct wk_snapshot_request *q,
                        struct wk_buf *out)
 {
@@ -81,19 +74,11 @@ static int source_take(struct wk_snapshots *s, const struct wk_snapshot_request 
     for (uint32_t i = 0; i < wk_cluster_slot_count(s->node->cluster); i++) {
         struct wk_snapshot_slot slot = { 0 };
         struct wk_row_applied at;
-        struct im_restore_state restored = { .index_offset = 0 };
         int found = wk_slot_stored(snapshot->cut, i, &at);
 
-        if (found == WKIM_OK)
-            found = im_restored_get(snapshot->cut, i, &restored);
         if (found == WKIM_OK) {
-            slot = (struct wk_snapshot_slot){
-                .index = at.index, .term = at.term, .mark = at.mark, .first_effect = UINT64_MAX
-            };
-            found = wk_outbox_scan(store, i, 0, source_first_effect, &slot.first_effect);
-            slot.first_effect = slot.first_effect > restored.index_offset
-                                    ? slot.first_effect - restored.index_offset
-                                    : 0;
+            slot = (struct wk_snapshot_slot){ .index = at.index, .term = at.term, .mark = at.mark };
+            found = im_outbox_oldest(store, i, &slot.first_effect);
         }
         if (!wk_cluster_is_alone(s->node->cluster) &&
             (found == WKIM_ECORRUPT || wk_standing_is_bad(s->node->cluster, i)))

@@ -12,12 +12,29 @@ bool wk_node_has_just_started(const wkim_node *n)
     return n->links && wk_node_now_ms(n) < n->started_ms + CONTACT_MS;
 }
 
+bool wk_node_has_served(void *node)
+{
+    const wkim_node *n = node;
+
+    return atomic_load(&n->ready_ms) != 0;
+}
+
+/* The founding of a cluster renews all links, so a lost link says something only after it. */
+static bool contact_has_lost(const wkim_node *n, uint16_t id)
+{
+    const uint64_t ready_ms = atomic_load(&n->ready_ms);
+    const uint64_t lost_ms = wk_cluster_link_lost_ms(n->cluster, id);
+
+    return ready_ms && lost_ms &&
+           lost_ms + (wk_node_now_ms(n) - ready_ms) >= wk_clock_wall_ms(n->clock);
+}
+
 bool wk_node_is_untried(const wkim_node *n, uint16_t id)
 {
     struct wk_link_status l;
 
     return wk_node_has_just_started(n) && id != n->set.node_id &&
-           !wk_cluster_linked(n->cluster, id) &&
+           !wk_cluster_linked(n->cluster, id) && !contact_has_lost(n, id) &&
            (!wk_links_status(n->links, id, &l) || l.up || l.why.code == WKIM_OK);
 }
 

@@ -7,6 +7,8 @@
 
 /* For some seconds after its start, a member cannot tell whether the others are there. */
 bool wk_node_has_just_started(const wkim_node *n);
+/* The node has been ready once, so an election is no part of its start any more. */
+bool wk_node_has_served(void *node);
 /* In that time: no dial to the member has succeeded or failed yet. */
 bool wk_node_is_untried(const wkim_node *n, uint16_t id);
 /* In that time: a majority of the group may be there, so it is too early to miss its leader. */

@@ -435,6 +435,7 @@ static int links_control(struct wkim_node *n, struct wkim_error *err)
         .log = &n->log,
         .changed = links_changed,
         .awaits_election = wk_node_awaits_election,
+        .has_served = wk_node_has_served,
         .addresses = links_listed_addresses,
         .refuses = wk_node_refuses,
         .contact_ms = LINKS_LISTENS_MS,

@@ -188,8 +188,7 @@ def check_table(test, options, **more):
         "search": {"on": False}, "push": {"httpAddr": notified.url},
         "webhook": {"httpAddr": notified.url, "focusEvents": ["msg.offline"]}})
     server = client_api.serve(test, options, **more)
-    if hasattr(server, "settle"):
-        server.settle()  # an unstored message may be lost while its leader moves
+    server.settle()  # an unstored message may be lost while its leader moves
     users = {uid: client_api.Caller(server, uid) for uid in [VICTIM, *SENDERS]}
     client_api.Caller(server, VICTIM, flag=0, device_level=1)   # a phone that is away, so that msg.offline names the victim
     register(server, VICTIM)

@@ -39,6 +39,7 @@ RECORDED = {"compat": ["wukongim2"], "customerService": {"visitorsOn": True}, "e
 # What a broken invariant and the sanitizers say.
 REPORT = re.compile(r"invariant broken|ERROR: \w+Sanitizer|WARNING: ThreadSanitizer|: runtime error: ")
 LISTENERS = ("tcp", "http", "ws", "wss", "manager", "cluster")
+BACKGROUND_WORK = ("balancing", "retention", "deletion", "healing")     # what Server.hold can hold (lib/base/hold.h)
 given = []      # ports of this process, oldest first: who asked may not listen yet
 # Some tests open more sockets than the 1024 that a login shell allows at first.
 SOFT_FILES, HARD_FILES = resource.getrlimit(resource.RLIMIT_NOFILE)
@@ -130,6 +131,7 @@ class Server:
     `preset`: the settings below `options`; {} leaves the product's own limits and sign-in."""
 
     program, flags = None, ()   # of its next start; None: PROGRAM
+    launched = None             # the program of its last start
 
     def __init__(self, options=None, root=None, token="", wss=None, ports=None, files=None,
                  environment=None, prefix=(), host="127.0.0.1", pinned=True, preset=RIG):
@@ -181,10 +183,11 @@ class Server:
         clean = {k: v for k, v in os.environ.items() if not k.startswith("WK_")}
         limit = ["prlimit", "--nofile=%d" % self.files] if self.files else []
         with open(self.root / "out.log", "ab") as log:
-            command = [self.program or PROGRAM, "--config", str(self.config), *self.flags]
+            self.launched = str(self.program or PROGRAM)
+            command = [self.launched, "--config", str(self.config), *self.flags]
             self.process = subprocess.Popen([*self.prefix, *limit, *command], cwd=self.root,
                                             stdin=subprocess.DEVNULL, stdout=log, stderr=log,
-                                            env=dict(clean, **self.environment))
+                                            env={**clean, "WKIM_TEST_HOLD": str(self.root / "held"), **self.environment})
 
     def start(self, wait=20.0):
         """Starts the process and waits until it serves."""
@@ -206,6 +209,32 @@ class Server:
                 return status == 200
         except (OSError, http.client.HTTPException):
             return False
+
+    def settle(self, seconds=120):
+        """The product's barrier: waits until this node's whole cluster is at rest, as `status --wait` does.
+        Returns the status. It needs this release on the node, and on one replica of each slot."""
+        seconds = min(seconds * PATIENCE, 300)
+
+        def ask():
+            with contextlib.suppress(ConnectionRefusedError):
+                answer = self.call("GET", f"/cluster/status?wait={seconds}", timeout=seconds + 30)
+                return answer if answer[0] != 503 else None
+        code, status = wait_for(ask, seconds / PATIENCE, "the node to start")
+        assert code == 200 and "at_rest" in status, f"the node has no barrier: {code} {status}"
+        assert status["at_rest"], f"not at rest after {seconds} s: " + "; ".join(wait["text"] for wait in status["waits"])
+        return status
+
+    @contextlib.contextmanager
+    def hold(self, work):
+        """Holds this background work, also across restarts. A step that has begun still ends."""
+        assert work in BACKGROUND_WORK, work
+        mark = self.root / "held" / work
+        mark.parent.mkdir(exist_ok=True)
+        mark.touch(exist_ok=False)
+        try:
+            yield
+        finally:
+            mark.unlink()
 
     def alive(self):
         return self.process is not None and self.process.poll() is None

@@ -1,5 +1,6 @@
 """Three servers that found one cluster.  Where a test of test/api has a Server it may have a Cluster: each
 call and each client goes to the next node."""
+import contextlib
 import itertools
 import os
 import pathlib
@@ -62,10 +63,18 @@ class Cluster:
     def up(self):
         return [n for n in self.nodes if n.alive()]
 
-    def settle(self):
-        """Waits until no replica or leader has to move."""
-        srv.wait_for(lambda: not self.call("GET", "/cluster/status")[1]["waits"], 120, "the leaders to settle")
+    def settle(self, seconds=120):
+        """Waits until the cluster is at rest (Server.settle), for which every member must run."""
+        next(node for node in self.up if node.launched == srv.PROGRAM).settle(seconds)     # not one of the previous release
         return self
+
+    @contextlib.contextmanager
+    def hold(self, work):
+        """Server.hold on all nodes."""
+        with contextlib.ExitStack() as holds:
+            for node in self.nodes:
+                holds.enter_context(node.hold(work))
+            yield
 
     def leader_of(self, name):
         """The node that leads the slot of a group or uid.  During a change of leader, it waits for the next one."""

@@ -23,6 +23,12 @@ class Refusals(Case):
     def says(self, node: srv.Server, words: str, *flags: str) -> None:
         srv.eventually(lambda: self.assertIn(words, said(NEW, node, "status", *flags)), 90)
 
+    def test_the_barrier_says_what_old_nodes_cannot_tell(self) -> None:
+        old = self.old.server
+        first, _, new = self.cluster(old, old, NEW, options=srv.merged(OPTIONS, {"cluster": {"slotReplicaCount": 1}})).nodes
+        self.says(new, "run an earlier release, which cannot tell", "--wait", "--timeout", "0")
+        self.assertIn("earlier release, which cannot wait", command(NEW, first, "status", "--wait", code=2))
+
     def test_old_nodes_refuse_stop_and_give_up_a_new_one(self) -> None:
         old = self.old.server
         survivor, other, new = self.cluster(old, old, NEW, options=OPTIONS).settle().nodes

@@ -65,27 +65,26 @@ static void cluster_answer(struct wk_req *r, json_t *take)
     json_decref(take);
 }
 
-void wk_api_cluster_status(struct wk_req *r)
+int wk_api_status_document(const struct wk_http *h, json_t **out)
 {
     char *text = NULL, warning[WK_PROBE_TEXT];
-    const int rc = wkim_node_cluster(wk_req_node(r), &text);
+    const int rc = wkim_node_cluster(h->node, &text);
     size_t i;
 
-    if (rc != WKIM_OK) {
-        wk_answer_code(r, rc, NULL);
-        return;
-    }
-    json_t *all = json_loads(text, 0, NULL), *node;
+    *out = NULL;
+    if (rc != WKIM_OK)
+        return rc;
+    json_t *all = *out = json_loads(text, 0, NULL), *node;
 
     wkim_text_free(text);
     json_array_foreach (json_object_get(all, "nodes"), i, node) {
         const json_int_t id = json_integer_value(json_object_get(node, "id"));
 
-        if (wk_probe_verdict(r->thread->http->probe, (uint64_t)id, warning) == 1)
+        if (wk_probe_verdict(h->probe, (uint64_t)id, warning) == 1)
             json_object_set_new(node, "warnings", json_pack("[s]", warning));
     }
-    json_object_set_new(all, "ready", json_boolean(wk_node_serves_all(wk_req_node(r))));
-    cluster_answer(r, all);
+    json_object_set_new(all, "ready", json_boolean(wk_node_serves_all(h->node)));
+    return all ? WKIM_OK : WKIM_ENOMEM;
 }
 
 /* Version 2 leaves out what is zero or empty. */

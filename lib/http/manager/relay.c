@@ -17,6 +17,8 @@ struct relay {
     wk_relay_merge merge;
     struct event *timer;
     size_t waiting;
+    void *user;     /* of wk_relay_poll */
+    bool has_merged; /* this round, so a late answer only waits for the next one */
 };
 
 static void relay_free(void *state)
@@ -67,13 +69,14 @@ static void relay_set_error(json_t *node, int status, const char *code, const ch
 static void relay_finish(evutil_socket_t fd, short what, void *arg)
 {
     struct wk_req *r = arg;
-    const struct relay *s = r->state;
+    struct relay *s = r->state;
     const json_t *first = json_array_get(s->nodes, 0);
 
     (void)fd;
     (void)what;
-    if (r->answered)
+    if (r->answered || s->has_merged)
         return;
+    s->has_merged = true;
     if (r->route->handler == wk_operator_series)
         wk_operator_series_complete(r, s->nodes, s->merge != NULL);
     if (r->answered)
@@ -148,46 +151,79 @@ static void relay_ask(struct wk_req *r, json_int_t id, const struct wk_buf *requ
     }
 }
 
-/* With `merge`, asks every member; otherwise only the one with this id. */
-static void relay_start(struct wk_req *r, uint64_t only, const char *path, wk_relay_merge merge)
+/* With a merge, asks every member; otherwise only the one with this id.  While an answer of the
+ * last round is missing, nobody is asked, so that requests do not pile up at a node that hangs. */
+static void relay_round(struct wk_req *r, uint64_t only, const char *path)
 {
-    const struct timeval limit = { merge && wk_head_is_get(&r->head) ? GATHER_READ_S : REQUEST_S,
+    struct relay *s = r->state;
+    const struct timeval limit = { s->merge && wk_head_is_get(&r->head) ? GATHER_READ_S : REQUEST_S,
                                    0 };
-    struct relay *s = r->state = wk_req_alloc(r, sizeof(*s));
     struct wk_buf request = WK_BUF_INIT;
 
-    r->state_free = relay_free;
-    if (s)
-        *s = (struct relay){ .nodes = json_array(),
-                             .merge = merge,
-                             .timer = evtimer_new(r->thread->base, relay_finish, r) };
-    if (!s || !s->nodes || !s->timer || evtimer_add(s->timer, &limit) != 0) {
+    if (evtimer_add(s->timer, &limit) != 0) {
         wk_answer_code(r, WKIM_ENOMEM, NULL);
         return;
     }
-    if (!wk_req_cluster(r))
+    s->has_merged = false;
+    if (s->waiting || !wk_req_cluster(r))
         return;
+    json_array_clear(s->nodes);
     relay_encode(&request, r, path);
     for (uint32_t i = 0; i < r->cluster->n_nodes; i++)
-        if (merge || r->cluster->nodes[i].id == only)
+        if (s->merge || r->cluster->nodes[i].id == only)
             relay_ask(r, r->cluster->nodes[i].id, &request);
     wk_buf_fini(&request);
     if (!s->waiting)
         relay_finish(-1, 0, r);
 }
 
+static void relay_start(struct wk_req *r, uint64_t only, const char *path, wk_relay_merge merge,
+                        void *user)
+{
+    struct relay *s = r->state = wk_req_alloc(r, sizeof(*s));
+
+    r->state_free = relay_free;
+    if (s)
+        *s = (struct relay){ .nodes = json_array(),
+                             .merge = merge,
+                             .timer = evtimer_new(r->thread->base, relay_finish, r),
+                             .user = user };
+    if (!s || !s->nodes || !s->timer)
+        wk_answer_code(r, WKIM_ENOMEM, NULL);
+    else
+        relay_round(r, only, path);
+}
+
 bool wk_relay_to(struct wk_req *r, uint64_t node_id)
 {
     if (node_id == wk_operator_of(r)->node_id)
         return false;
-    relay_start(r, node_id, NULL, NULL);
+    relay_start(r, node_id, NULL, NULL, NULL);
     return true;
 }
 
 void wk_relay_gather(struct wk_req *r, const char *path, wk_relay_merge merge)
 {
     r->audit = WK_AUDIT_NEVER;
-    relay_start(r, 0, path, merge);
+    relay_start(r, 0, path, merge, NULL);
+}
+
+void wk_relay_poll(struct wk_req *r, wk_relay_merge merge, void *user)
+{
+    r->audit = WK_AUDIT_NEVER;
+    relay_start(r, 0, NULL, merge, user);
+}
+
+void wk_relay_again(struct wk_req *r)
+{
+    relay_round(r, 0, NULL);
+}
+
+void *wk_relay_user(const struct wk_req *r)
+{
+    const struct relay *s = r->state;
+
+    return s->user;
 }
 
 static void relay_list(struct wk_req *r, json_t *nodes)

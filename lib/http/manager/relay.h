@@ -18,6 +18,11 @@ typedef void (*wk_relay_merge)(struct wk_req *r, json_t *nodes);
 bool wk_relay_to(struct wk_req *r, uint64_t node_id);
 /* Runs the request on every member, this one included, under `path` (NULL: its own). */
 void wk_relay_gather(struct wk_req *r, const char *path, wk_relay_merge merge);
+/* The same under its own path, but `merge` may pass wk_relay_again to wk_req_after in place of an
+ * answer.  It then runs again, with answers that were asked for after the last complete round. */
+void wk_relay_poll(struct wk_req *r, wk_relay_merge merge, void *user);
+void wk_relay_again(struct wk_req *r);
+void *wk_relay_user(const struct wk_req *r);
 /* Handles the parameter on_node.  False: the request is for this node. */
 bool wk_relay_by_query(struct wk_req *r);
 /* The ids of those in `nodes` whose status is not 200; owned. */

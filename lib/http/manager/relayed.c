@@ -23,7 +23,8 @@ static bool relayed_admit_report(struct wk_req *r)
     r->route = wk_route_find(r, r->head.path);
     return r->route && !r->thread->stopping &&
            (r->route->handler == wk_api_cluster_health ||
-            r->route->handler == wk_operator_overview_node);
+            r->route->handler == wk_operator_overview_node ||
+            (r->route->handler == wk_api_cluster_status && r->listener->side == WK_SIDE_API));
 }
 
 /* After WKIM_OK, the request owns the handle. */

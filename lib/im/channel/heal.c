@@ -11,6 +11,7 @@
  *   - Apply does nothing that earlier releases do not, so replicas of those stay equal. */
 #include "im/channel/heal.h"
 #include <sys/param.h>
+#include "base/hold.h"
 #include "cluster/lossy.h"
 #include "cluster/scatter.h"
 #include "im/channel/summary.h"
@@ -71,6 +72,19 @@ static int heal_get_marks(struct wk_store *store, uint32_t slot, struct marks *o
     if (rc == WKIM_OK)
         rc = heal_get_mark(store, slot, SOURCE_HEALED, &out->healed);
     return rc;
+}
+
+static bool heal_is_due(const struct marks *m)
+{
+    return m->lost > m->told || heal_generation(m) > m->healed;
+}
+
+int im_heal_is_due(const struct im *im, struct wk_store *store, uint32_t slot)
+{
+    struct marks m = { 0 };
+    const int rc = im->opt.conversations_off ? WKIM_OK : heal_get_marks(store, slot, &m);
+
+    return rc == WKIM_OK ? heal_is_due(&m) : rc;
 }
 
 int im_heal_last_repair(struct wk_store *store, uint32_t slot, uint64_t *time_ms)
@@ -495,6 +509,10 @@ static void heal_next(struct wk_timer *t)
         h->urgent.keys = h->asked;
         h->asked = (struct wk_buf)WK_BUF_INIT;
     }
+    if (wk_is_held("healing")) {
+        heal_pause(h);
+        return;
+    }
     if (h->phase == PHASE_TELL_OTHERS) {
         heal_tell_others(h);
     } else if (h->phase == PHASE_TELL_SELF) {
@@ -549,7 +567,7 @@ void im_heal_start(struct im_slot *is)
         return;
     const int rc = heal_get_marks(wk_slot_store(is->slot), wk_slot_id(is->slot), &m);
 
-    if (rc == WKIM_OK && m.lost <= m.told && heal_generation(&m) <= m.healed)
+    if (rc == WKIM_OK && !heal_is_due(&m))
         return;
     is->heal = rc == WKIM_OK ? wk_calloc(1, sizeof(*is->heal)) : NULL;
     if (!is->heal) {

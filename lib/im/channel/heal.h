@@ -13,6 +13,8 @@ enum wk_call_result im_heal_handle(struct im_slot *is, struct wk_call *c);
 /* Follows IM_EFFECTS, by which other slots ask for a pass. */
 bool im_heal_effects_applied(struct im_slot *is, const struct im_command *cmd);
 
+/* Any thread.  1 if a pass is due or under way, 0 if not, or an error. */
+int im_heal_is_due(const struct im *im, struct wk_store *store, uint32_t slot);
 /* Any thread.  The latest time of a repair in the cluster that this slot knows of, or 0. */
 int im_heal_last_repair(struct wk_store *store, uint32_t slot, uint64_t *time_ms);
 /* Any thread.  Reads what im_heal_start does. */

@@ -5,6 +5,7 @@
  * to the slot, then a pause that leaves the threads and the disk to the users. */
 #include "im/history/internal.h"
 #include "base/clock.h"
+#include "base/hold.h"
 #include "im/channel/expiring.h"
 
 #define PAUSE_TIMES 2         /* a step is followed by so many times its own duration of rest */
@@ -346,6 +347,10 @@ static void keeper_next(struct im_keeper *k)
 
     if (k->step || keeper_stopped(k))
         return;
+    if (wk_is_held("retention")) {
+        keeper_later(k, now + RETRY_MS);
+        return;
+    }
     if (own->on || own->forget_ms) /* the cluster never deletes more than this node would */
         at = now + (d.paused ? RETRY_MS : o->scan_ms);
     WK_LIST_EACH(n, tmp, &k->slots) {

@@ -11,6 +11,7 @@
 #include <errno.h>
 #include <stdio.h>
 
+#include "base/hold.h"
 #include "im/channel/file_records.h"
 #include "node/files/dir.h"
 #include "node/files/objects.h"
@@ -311,7 +312,8 @@ void wk_file_deleter_poll(struct wk_file_deleter *d)
     }
     if (!d->queues)
         return;
-    const bool is_idle = !d->working, has_work = deleter_survey(d, is_idle, &figures);
+    const bool is_idle = !d->working && !wk_is_held("deletion");
+    const bool has_work = deleter_survey(d, is_idle, &figures);
 
     pthread_mutex_lock(&d->lock);
     d->figures = figures;

@@ -20,5 +20,7 @@ json_t *wk_report_verification(wkim_node *n);
 /* restart.c: appends the JSON of wkim_node_may_stop.  status and health are the bodies of
  * GET /cluster/status and /cluster/health. */
 void wk_restart_judge(const json_t *status, const json_t *health, struct wk_buf *out);
+/* status_text.c: adds the texts `overview` and `findings` to that answer.  False: no memory. */
+bool wk_status_describe(const json_t *status, const json_t *health, json_t *answer);
 
 #endif

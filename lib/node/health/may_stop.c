@@ -210,6 +210,19 @@ static bool may_stop_has_list(const json_t *document, const char *name)
     return json_is_array(json_object_get(document, name));
 }
 
+static void may_stop_describe(const json_t *status, const json_t *health, struct wk_buf *out)
+{
+    wk_restart_judge(status, health, out);
+    json_t *answer = out->oom ? NULL : json_loadb((const char *)out->p, out->n, 0, NULL);
+
+    wk_buf_clear(out);
+    if (answer && wk_status_describe(status, health, answer))
+        wk_json_dump(out, answer, 0);
+    else
+        out->oom = true;
+    json_decref(answer);
+}
+
 int wkim_status_judge(const wkim_config *cfg, const char *status, const char *health, char **out)
 {
     if (!cfg || !status || !out)
@@ -224,7 +237,7 @@ int wkim_status_judge(const wkim_config *cfg, const char *status, const char *he
     else if (!may_stop_has_list(verdict, "reasons"))
         rc = wk_refuse(WKIM_EINVAL, "health is not a body of GET /cluster/health");
     else
-        wk_restart_judge(all, verdict, &answer);
+        may_stop_describe(all, verdict, &answer);
     wk_buf_u8(&answer, 0);
     if (rc == WKIM_OK && answer.oom)
         rc = wk_refuse(WKIM_ENOMEM, "%s", wkim_strerror(WKIM_ENOMEM));

@@ -185,13 +185,23 @@ static void verdict_nodes(wkim_node *own, const struct wk_status *s, const json_
     }
 }
 
+/* The entry of `waits` with this key is only a notice, but here slots are not served. */
+static void verdict_add_election(json_t *list)
+{
+    json_t *wait = json_pack("{s:s, s:s}", "key", "controller_changes", "text",
+                             "some slots are electing a leader");
+
+    wk_problem_set_severity(wk_problem_add_wait(list, wait), WK_SEVERITY_DEGRADED);
+    json_decref(wait);
+}
+
 /* A slot whose only replica is on this node and in trouble is a problem of the node's storage. */
 static void verdict_slots(wkim_node *n, const struct wk_status *s, const json_t *waits,
                           json_t *list)
 {
     wkim_slot_info info = { .size = sizeof(info) };
     uint32_t count = 0, first = 0;
-    bool starting = false;
+    bool starting = false, elects = false;
 
     for (uint32_t i = 0; i < s->n_nodes; i++)
         starting |= wk_node_is_untried(n, s->nodes[i].id);
@@ -203,10 +213,13 @@ static void verdict_slots(wkim_node *n, const struct wk_status *s, const json_t 
                                    info.code != WKIM_ENOLEADER))
             continue;
         if (wk_node_awaits_election(n, place))
-            starting = true;
+            elects = true;
         else if (count++ == 0)
             first = i;
     }
+    starting |= elects && !wk_node_has_served(n);
+    if (elects && !starting)
+        verdict_add_election(list);
     if (starting && !wk_problem_find(waits, "node_starting", s->node))
         wk_problem_add(list, WK_PROBLEM_NODE_STARTING, s->node, 0,
                        "node %u has just started, and is contacting the other nodes", s->node);

@@ -64,10 +64,10 @@ class Named(three.Running, unittest.TestCase):
             for node in nodes:
                 self.assertTrue(node.ready())
                 said = node.call("GET", "/cluster/status")[1]
-                self.assertEqual(said["waits"], [])
                 self.assertEqual(sorted((n["addresses"], n["linked"], n["replicas"]) for n in said["nodes"]),
                                  [("127.0.7.%d:%d" % (h, self.port), True, 4) for h in hosts])
         srv.eventually(check, 90)
+        nodes[0].settle()
 
     def test_a_name_is_enough_to_join_and_to_find_all_at_new_addresses(self):
         nodes = self.start("200ms")

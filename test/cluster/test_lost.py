@@ -92,7 +92,7 @@ class Lost(three.Running, unittest.TestCase):
                                                               "channel_type": 1, "payload": "aGk="})
                 if "no node leads" in str(answer) and time.monotonic() - began < 1:
                     hasty.append(status)
-        three.srv.eventually(lambda: self.assertFalse(asked.call("GET", "/cluster/status")[1]["waits"]), 30)
+        cluster.settle()
         senders = [threading.Thread(target=send, args=("u%d" % i,)) for i in range(12)]
         for sender in senders:
             sender.start()

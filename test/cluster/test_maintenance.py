@@ -26,11 +26,8 @@ def configure(node, **cluster):
 
 class Maintenance(three.Running, unittest.TestCase):
     def settle(self, nodes):
-        def settled():
-            for node in nodes:
-                seen = node.call("GET", "/cluster/status")[1]
-                self.assertEqual((seen["waits"], [n["linked"] for n in seen["nodes"]]), ([], [True] * len(nodes)))
-        srv.eventually(settled, 60)
+        for node in nodes:  # Each one reaches all others.
+            self.assertEqual(len(node.settle()["nodes"]), len(nodes))
 
     def logs(self, node, text, times=1):
         srv.eventually(lambda: self.assertGreaterEqual((node.root / "out.log").read_text().count(text), times,

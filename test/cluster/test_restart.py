@@ -34,6 +34,7 @@ class Restart(three.Running, unittest.TestCase):
         for slot in range(8):
             self.post("/cluster/slots/%d/leader" % slot, node_id=three.FIRST_ID + index)
         three.srv.eventually(lambda: self.assertEqual(self.stays.call("GET", "/cluster/status")[1]["nodes"][index]["leads"], 8), 60)
+        self.stays.settle()
 
     def test_streams_keep_every_piece_that_was_acknowledged(self):
         for room in ROOMS:

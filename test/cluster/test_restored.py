@@ -47,8 +47,9 @@ class Restored(three.Running, unittest.TestCase):
     def settled(self, node):
         def check():
             status = node.call("GET", "/cluster/status")[1]
-            self.assertEqual(([(n["linked"], n["replicas"]) for n in status["nodes"]], status["waits"]), ([(True, 4)] * 3, []))
-        srv.eventually(check, 60)
+            self.assertEqual([(n["linked"], n["replicas"]) for n in status["nodes"]], [(True, 4)] * 3)
+        srv.eventually(check, 60)   # An emptied node may not have joined yet.
+        node.settle()
 
     def stands_aside(self, node):
         srv.eventually(lambda: self.assertIn('"msg":"data_outdated"', node.tail(1000)), 60)

@@ -1,7 +1,7 @@
 """Refusals, given-up directories and stops, in a cluster with nodes of the previous release."""
 import signal
 
-from releases import NEW, Case, command, launch, said, srv
+from releases import NEW, Case, command, launch, said, srv, status
 
 # isort: split
 import trimming
@@ -25,13 +25,18 @@ class Refusals(Case):
 
     def test_the_barrier_says_what_old_nodes_cannot_tell(self) -> None:
         old = self.old.server
-        first, _, new = self.cluster(old, old, NEW, options=srv.merged(OPTIONS, {"cluster": {"slotReplicaCount": 1}})).nodes
+        options = {"managerToken": "the-manager-token-of-this-test", "cluster": {"slotReplicaCount": 1}}
+        first, _, new = self.cluster(old, old, NEW, options=srv.merged(OPTIONS, options)).nodes
         self.says(new, "run an earlier release, which cannot tell", "--wait", "--timeout", "0")
         self.assertIn("earlier release, which cannot wait", command(NEW, first, "status", "--wait", code=2))
+        command(NEW, new, "replicas", "3")
+        command(NEW, new, "status", "--wait")
 
     def test_old_nodes_refuse_stop_and_give_up_a_new_one(self) -> None:
         old = self.old.server
-        survivor, other, new = self.cluster(old, old, NEW, options=OPTIONS).settle().nodes
+        survivor, other, new = self.cluster(old, old, NEW, options=OPTIONS).nodes
+        self.says(new, "node 1001 refuses to report its state", "--wait", "--timeout", "0")
+        srv.wait_for(lambda: not status(new)["waits"], 120)
         trimming.write(new, 1)
         set_token(new, "a-join-token-with-a-typo")
         self.says(new, "node 1002 runs, but its link is refused: cluster.joinToken differs")

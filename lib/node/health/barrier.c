@@ -101,6 +101,12 @@ static void barrier_check_member(struct round *r, uint16_t node)
     const json_t *answer = barrier_answer(r, node), *body = json_object_get(answer, "body");
     const json_int_t version = wk_doc_int(body, "version");
 
+    if (wk_doc_int(answer, "status") == 403) {
+        barrier_add(r, "node_silent", node, NO_SLOT,
+                    "node %u refuses to report its state; 0.9.0 does so without a managerToken",
+                    node);
+        return;
+    }
     if (wk_doc_int(answer, "status") != 200) {
         const char *why = wk_doc_str(json_object_get(body, "error"), "message");
 

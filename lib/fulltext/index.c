@@ -2,10 +2,14 @@
 
 #include <errno.h>
 #include <stdarg.h>
+#include <stdio.h>
 
 #include "base/fold.h"
+#include "base/host.h"
 #include "crypto/crypto.h"
+#include "quota/shares.h"
 
+#define CACHE_BYTES (32U << 20)
 #define FORMAT 6 /* raise it when the schema or the tokens change */
 
 /* No message of a span is more than `skew` milliseconds later than one with a higher seq.  `source`
@@ -194,6 +198,15 @@ static bool index_is_new(struct ft_db *db)
     return empty;
 }
 
+static void index_size_cache(struct ft_db *db)
+{
+    const uint64_t bytes = wk_share_of_cache(wk_host_limits().memory, CACHE_BYTES);
+    char sql[48];
+
+    (void)snprintf(sql, sizeof(sql), "PRAGMA cache_size = -%u", (unsigned)(bytes >> 10));
+    ft_exec(db, sql);
+}
+
 void ft_open(struct ft_db *db, const struct wk_fulltext *f)
 {
     int reserved = FT_CHECKSUM_BYTES;
@@ -209,9 +222,10 @@ void ft_open(struct ft_db *db, const struct wk_fulltext *f)
     /* The WAL is cut back when it starts over.  Its frames straddle disk blocks, so overwriting one
      * that has left the page cache waits for a read. */
     ft_exec(db, "PRAGMA mmap_size = 0; PRAGMA journal_mode = WAL; PRAGMA synchronous = NORMAL;"
-                "PRAGMA cache_size = -32768; PRAGMA journal_size_limit = 1048576;"
+                "PRAGMA journal_size_limit = 1048576;"
                 "PRAGMA wal_autocheckpoint = 8192; PRAGMA temp_store = MEMORY;"
                 "PRAGMA secure_delete = ON");
+    index_size_cache(db);
     if (!db->error)
         db->error = ft_prefixes_register(db->sql);
     index_check_schema(db, f);

@@ -44,12 +44,12 @@ END
 }
 
 # A bare machine with the server installed, whose Caddy asks Pebble.
-new_machine() {
+new_machine() { # [VARIABLE=VALUE...]
     prepare_machine
     echo '10.0.0.9 acme.example.com' >>/etc/hosts
     cat "$AUTHORITY-acme.pem" >>/etc/ssl/certs/ca-certificates.crt
     sed -i 's|local_certs|acme_ca https://acme.example.com:14000/dir|' /etc/ssl/local.caddy
-    install_server
+    install_server "$@"
 }
 
 through() { # NUMBER PATH [CURL_OPTION...]

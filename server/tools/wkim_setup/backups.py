@@ -142,12 +142,14 @@ def save_settings(layout: Layout, state: State) -> None:
         saved.files.pop(path, None)
     with locked(volume, "settings", SAVE_SECONDS):
         agree_on_keep(volume)
-        # A machine that has missed a change must not replace the settings that have it.
-        common = volume / SETTINGS
-        if not (state.nodes and common.exists() and changes.is_behind(state, bundle.read(common, layout).state)):
-            saved.write(common, layout)
         if state.nodes:
             saved.write(machine_settings(volume, state.address), layout)
+        # A machine that has missed a change must not replace the settings that have it, and may not know all machines.
+        common = volume / SETTINGS
+        if state.nodes and common.exists() and changes.is_behind(state, bundle.read(common, layout).state):
+            return
+        saved.write(common, layout)
+        if state.nodes:
             for path in set(volume.glob(machine_settings(volume, "*").name)) - {machine_settings(volume, host) for host in state.nodes}:
                 path.unlink()
 

@@ -21,65 +21,66 @@ EXAMPLE = "chat.example.com {\n"
 CHALLENGES = """
 # Caddy answers its own challenges before it comes here. Those of the other machines are passed on, once.
 @SITES@ {
-	@asked header X-Wkim-Asked yes
-	route {
-		respond @asked 404
-		route /.well-known/acme-challenge/* {
-@ASK_PEERS@			respond 404
-		}
-		redir https://{host}{uri} 308
-	}
+    @asked header X-Wkim-Asked yes
+    route {
+        respond @asked 404
+        route /.well-known/acme-challenge/* {
+@ASK_PEERS@            respond 404
+        }
+        redir https://{host}{uri} 308
+    }
 }
 """
 # After a 404, the route goes on to the next machine. For a machine that is down, this Caddy itself gives that answer.
-ASK_PEER = """			reverse_proxy @PEER@:80 127.0.0.1:80 {
-				lb_policy first
-				lb_retries 1
-				fail_duration 3s
-				header_up X-Wkim-Asked yes
-				@unknown status 404
-				handle_response @unknown {
-					vars wkim_asked @PEER@
-				}
-				transport http {
-					dial_timeout 1s
-					response_header_timeout 1s
-					keepalive off
-				}
-			}
+ASK_PEER = """            reverse_proxy @PEER@:80 127.0.0.1:80 {
+                lb_policy first
+                lb_retries 1
+                fail_duration 3s
+                header_up X-Wkim-Asked yes
+                @unknown status 404
+                handle_response @unknown {
+                    vars wkim_asked @PEER@
+                }
+                transport http {
+                    dial_timeout 1s
+                    response_header_timeout 1s
+                    keepalive off
+                }
+            }
 """
-BACKEND = """	# The HTTP API, for these addresses only. It still demands the managerToken.
-	handle /api/* {
-		@stranger not remote_ip @NETWORKS@
-		route {
-			respond @stranger "This address may not call the API. See `wkim-setup --backend`." 403
-			uri strip_prefix /api
-			# Caddy 2.6 can take a request to the next node, if one is down, only when its body is in memory.
-			@short header_regexp Content-Length ^\\d{1,6}$
-			vars @short wkim_body {http.request.body}
-			# All calls of one backup have to reach the same node, and may take long.
-@ROUTES@		}
-	}
+BACKEND = """    # The HTTP API, for these addresses only. It still demands the managerToken.
+    handle /api/* {
+        @stranger not remote_ip @NETWORKS@
+        route {
+            respond @stranger "This address may not call the API. See `wkim-setup --backend`." 403
+            uri strip_prefix /api
+            # Caddy 2.6 can take a request to the next node, if one is down, only when its body is in memory.
+            @short header_regexp Content-Length ^\\d{1,6}$
+            vars @short wkim_body {http.request.body}
+            # All calls of one backup have to reach the same node, and may take long.
+@ROUTES@        }
+    }
 
 """
 # A node that stops loses no request on a kept connection, because none is kept.
-BACKEND_ROUTE = """			reverse_proxy @PATHS@ @NODES@ {
-				lb_policy @POLICY@
-				lb_retries 4
-				health_uri /readyz
-				health_interval 1s
-				health_timeout 3s
-				transport http {
-					dial_timeout 1s
-					response_header_timeout @WAIT@
-					keepalive off
-				}
-			}
+BACKEND_ROUTE = """            reverse_proxy @PATHS@ @NODES@ {
+                lb_policy @POLICY@
+                lb_retries 4
+                health_uri /readyz
+                health_interval 1s
+                health_timeout 3s
+                transport http {
+                    dial_timeout 1s
+                    response_header_timeout @WAIT@
+                    keepalive off
+                }
+            }
 """
 
 
 def fill(template: str, **values: str) -> str:
-    return re.sub(r"@([A-Z_]+)@", lambda found: values[found[1].lower()], template)
+    """A Caddyfile is indented with tabs."""
+    return re.sub(r"@([A-Z_]+)@", lambda found: values[found[1].lower()], template.replace("    ", "\t"))
 
 
 def upstreams(state: State, port: int) -> str:

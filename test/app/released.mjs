@@ -33,30 +33,37 @@ async function start(device, options) {
 }
 
 // Each step has a sign of its end, and may return a value to compare.
+// After an answer to unread messages, an edit or a recall, an adapter reads the chat's row at a time of its own. That read replaces
+// the preview of an unsent message, and can overtake a live one. So a step waits for it, or no such message follows.
 const stepsOf = ({ server, say, change }) => [
   [({ uid }) => void say(uid, 'second'), /"second"/],
-  [async ({ tab, uid }) => (await tab.acked(await tab.send(uid, 2, 'own'))).messageSeq, /"own",3/],
-  [({ uid }) => void say(uid, 'reply', { topic: 're:1' }), /"count":1/],
-  [({ uid }) => void server.send('eve', uid, 2, { type: 1, content: 'look', mention: { uids: [uid] } }), /false,5,"look"/],
-  [({ chat }) => chat.unread(), /"look"/],
-  [({ views }) => views[0].timeline.seen(5), /0,false,0,"look"/],
-  [({ uid }) => change('/message/reaction', uid, 'second', { emoji: 'x', on: true }).then(() => {}), /\["x",1,false\]/],
-  [async ({ chat, tab, views }) => wordsOf(await chat.edit(views[0].snapshot().messages[2], new tab.names.MessageText('edited'))), /"edited"/],
-  [({ uid }) => change('/message/revoke', uid, 'second').then(() => {}), /"recalled",2/],
-  [({ chat, channel }) => Promise.all([2, 3, 99].map((seq) => chat.message(channel, seq).then(formOf))), /"edited"/],
-  [({ tab, uid }) => void sendFile(tab, uid, 'photo'), /"photo",6/],
-  [async ({ chat, tab, channel }) => {
-    const content = Object.assign(new chat.MessageFile(undefined, 'uploaded'), { url: await chat.upload(channel, tab.file('uploaded')) });
-    const message = await tab.sdk.chatManager.send(content, channel);
-    return [message.content === content, content.url.length];
-  }, /"uploaded",7/],
-  [({ tab, uid }) => tab.away(() => say(uid, 'missed')), /"syncs":2/],
   [async ({ tab, uid, group }) => {
     await server.post('/group/member', { ...group, member: uid, mute_until: -1 });
     await tab.send(uid, 2, 'refused');
   }, /"refused",\w+,2,25/],
   [({ chat }) => chat.resend(chat.unsent()[0]), /"status":\[[\d,]*25,25\]/],
   [({ chat }) => chat.discard(chat.unsent()[0]), /"unsent":\[\]/],
+  [async ({ chat, tab, uid, group }) => {
+    await server.post('/group/member', { ...group, member: uid, mute_until: 0 });
+    const { messageSeq } = await tab.acked(await tab.send(uid, 2, 'own'));
+    await eventually('the row is read', () => Number(chat.observe.conversations().getSnapshot()[0].extra.last_message.message_seq) === messageSeq);
+    return messageSeq;
+  }, /"own",3/],
+  [({ uid }) => void say(uid, 'reply', { topic: 're:1' }), /"count":1/],
+  [({ uid }) => void server.send('eve', uid, 2, { type: 1, content: 'look', mention: { uids: [uid] } }), /false,5,"look"/],
+  [({ chat }) => chat.unread(), /"look"/],
+  [({ views }) => views[0].timeline.seen(5), /0,false,0,"look"/],
+  [({ tab, uid }) => void sendFile(tab, uid, 'photo'), /"photo",6/],
+  [async ({ chat, tab, channel }) => {
+    const content = Object.assign(new chat.MessageFile(undefined, 'uploaded'), { url: await chat.upload(channel, tab.file('uploaded')) });
+    const message = await tab.sdk.chatManager.send(content, channel);
+    return [message.content === content, content.url.length];
+  }, /"uploaded",7/],
+  [({ uid }) => change('/message/reaction', uid, 'second', { emoji: 'x', on: true }).then(() => {}), /\["x",1,false\]/],
+  [async ({ chat, tab, views }) => wordsOf(await chat.edit(views[0].snapshot().messages[2], new tab.names.MessageText('edited'))), /"edited"/],
+  [({ uid }) => change('/message/revoke', uid, 'second').then(() => {}), /"recalled",2/],
+  [({ chat, channel }) => Promise.all([2, 3, 99].map((seq) => chat.message(channel, seq).then(formOf))), /"edited"/],
+  [({ tab, uid }) => tab.away(() => say(uid, 'missed')), /"syncs":2/],
   [({ chat, views }) => chat.recall(views[0].snapshot().messages[0]).catch(({ name, status, code }) => [name, status, code]), /"missed"/],
 ];
 

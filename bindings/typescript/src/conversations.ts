@@ -72,6 +72,8 @@ export function positionsOf(row?: ConversationRow): Positions | undefined {
 export class Conversations {
   private readonly manager: wk.ConversationManager;
   private readonly rows = new Map<string, ConversationRow>();
+  /** The few rows that are muted or pinned. Each change of the list looks at all of them. */
+  private readonly flagged = new Map<string, ConversationRow>();
   /** By chat, the newest stored message that its conversation has taken. Each row from the server brings a new object. */
   private readonly tips = new Map<string, { seq: number }>();
   /** The removed conversations that had settings. The server keeps those, but a message does not carry them. */
@@ -110,20 +112,26 @@ export class Conversations {
   }
 
   flags(channel: wk.Channel): { mute: boolean; top: boolean } {
-    const { mute_until: until = 0, pinned = false } = this.rows.get(channel.getChannelKey()) ?? {};
-    return { mute: until < 0 || until * 1000 > Date.now(), top: pinned };
+    return this.flagsOf(channel.getChannelKey());
+  }
+
+  flagsOf(key: string): { mute: boolean; top: boolean } {
+    const { mute_until: until = 0, pinned = false } = this.flagged.get(key) ?? {};
+    return { mute: until < 0 || (until > 0 && until * 1000 > Date.now()), top: pinned };
   }
 
   /** The unread messages of the listed conversations. */
   total(): { total: number; muted: number } {
     const sum = { total: 0, muted: 0 };
-    for (const { channel, unread } of this.manager.conversations) sum[this.flags(channel).mute ? 'muted' : 'total'] += unread || 0;
+    for (const { channel, unread } of this.manager.conversations) {
+      if (unread) sum[this.flagged.size && this.flags(channel).mute ? 'muted' : 'total'] += unread;
+    }
     return sum;
   }
 
   /** The value of `Date.now()` at which the next mute ends. */
   nextUnmute(): number {
-    return [...this.rows.values()].map(({ mute_until: until = 0 }) => until * 1000).filter((end) => end > Date.now())
+    return [...this.flagged.values()].map(({ mute_until: until = 0 }) => until * 1000).filter((end) => end > Date.now())
       .reduce((first, end) => Math.min(first, end), Infinity);
   }
 
@@ -290,6 +298,8 @@ export class Conversations {
       extra: row,
     }, restored);
     this.rows.set(channel.getChannelKey(), row);
+    if (row.mute_until || row.pinned) this.flagged.set(channel.getChannelKey(), row);
+    else this.flagged.delete(channel.getChannelKey());
     this.removedWithSettings.delete(channel.getChannelKey());
     if (restored) this.tips.delete(channel.getChannelKey());
     else this.tips.set(channel.getChannelKey(), { seq: lastSeq(row) });
@@ -308,6 +318,7 @@ export class Conversations {
     const { mute_until, pinned, extra } = this.rows.get(channel.getChannelKey()) ?? {};
     if (mute_until || pinned || extra) this.removedWithSettings.add(channel.getChannelKey());
     this.rows.delete(channel.getChannelKey());
+    this.flagged.delete(channel.getChannelKey());
     this.tips.delete(channel.getChannelKey());
     this.observer.changed(channel, row);
     this.mentions.set(channel, 0);

@@ -4,13 +4,13 @@ import type * as wk from 'wukongimjssdk';
 import { ApiError } from './api.js';
 import type { Channels, Member } from './channels.js';
 import type { ConnectionState, Context } from './context.js';
-import type { ConversationRow } from './conversations.js';
+import { ConversationList, type ConversationSnapshot } from './conversation_list.js';
 import type { Unread } from './device.js';
 import type { GroupInfo, Groups } from './groups.js';
 import type { ChannelProfile, Profiles } from './profiles.js';
 import { followReceipts } from './receipts.js';
 import type { Sending } from './sending.js';
-import { type TimelineMessage, type TimelineSnapshot, hasAll, nextSnapshot } from './snapshot.js';
+import { type TimelineMessage, nextSnapshot } from './snapshot.js';
 import type { Sync } from './sync.js';
 import type { Typing } from './typing.js';
 
@@ -24,19 +24,7 @@ export interface Observable<T> {
   readonly getSnapshot: () => T;
 }
 
-export interface ConversationSnapshot {
-  readonly key: string;
-  readonly channel: wk.Channel;
-  readonly unread: number;
-  readonly timestamp: number;
-  readonly lastMessage?: TimelineMessage;
-  readonly mute: boolean;
-  readonly top: boolean;
-  /** The first unread message that mentions the user, or 0. */
-  readonly mentionSeq: number;
-  /** The server's record. */
-  readonly extra?: ConversationRow;
-}
+export type { ConversationSnapshot };
 
 export interface Loaded<T> {
   /** Undefined until it has been read, and when the server refuses it. */
@@ -119,13 +107,20 @@ export class Observe {
   /** Pinned conversations first, then the newest. */
   conversations(): Observable<readonly ConversationSnapshot[]> {
     const { context, context: { outbox, im: { conversationManager } } } = this;
-    return this.once('conversations', () => this.withMutes<readonly ConversationSnapshot[]>((before) => this.list(before), (changed) => {
-      conversationManager.addConversationListener(changed);
-      outbox.push(changed);
-      this.sources.sync.prefetch();
-      return [() => conversationManager.removeConversationListener(changed), () => outbox.splice(outbox.indexOf(changed), 1),
-        context.on('answer', changed)];
-    }));
+    return this.once('conversations', () => {
+      const list = new ConversationList(this.sources.sync.conversations);
+      return this.withMutes<readonly ConversationSnapshot[]>((before) => list.read(context.closed ? [] : conversationManager.conversations, before), (changed) => {
+        const noted = ({ channel }: { channel: wk.Channel }): void => {
+          list.note(channel);
+          changed();
+        };
+        conversationManager.addConversationListener(noted);
+        outbox.push(noted);
+        this.sources.sync.prefetch();
+        return [list.follow(), () => conversationManager.removeConversationListener(noted), () => outbox.splice(outbox.indexOf(noted), 1),
+          context.on('answer', noted)];
+      });
+    });
   }
 
   /** The messages of all chats that wait or have failed, oldest first, as a timeline gives them. */
@@ -217,22 +212,6 @@ export class Observe {
         watchMutes();
       }];
     });
-  }
-
-  private list(before: readonly ConversationSnapshot[] = []): readonly ConversationSnapshot[] {
-    const { conversations } = this.sources.sync;
-    const known = new Map(before.map((one) => [one.key, one]));
-    const all = this.context.closed ? [] : this.context.im.conversationManager.conversations;
-    const list = all.map(({ channel, unread, timestamp, lastMessage: message, simpleReminders, extra }): ConversationSnapshot => {
-      const key = channel.getChannelKey();
-      const old = known.get(key);
-      const state = { hasOlder: false, hasNewer: false, firstUnread: 0 };
-      const shown: TimelineSnapshot | undefined = old?.lastMessage && { ...state, messages: [old.lastMessage] };
-      const fields = { key, unread, timestamp, extra, lastMessage: message && nextSnapshot(shown, [{ message }], state).messages[0],
-        mentionSeq: simpleReminders[0]?.messageSeq ?? 0, ...conversations.flags(channel) };
-      return old && hasAll(old, fields) ? old : Object.freeze({ ...fields, channel: old?.channel ?? channel });
-    }).sort((a, b) => Number(b.top) - Number(a.top) || b.timestamp - a.timestamp);
-    return list.length === before.length && hasAll(before, list) ? before : Object.freeze(list);
   }
 
   /** Reads at first and after each change of the group. One read is on its way at a time, so the last answer is the newest. */

@@ -7,7 +7,7 @@ import http from 'node:http';
 import { createRequire } from 'node:module';
 import path from 'node:path';
 import { compileScript, parse } from 'vue/compiler-sfc';
-import { freePorts, repository } from '../sdk/server.mjs';
+import { freePorts, repository, sleep } from '../sdk/server.mjs';
 import { summary, test } from '../sdk/suite.mjs';
 import { notIn, runCases, withBrowser } from './browser.mjs';
 import { eventually, say } from './chatdemo.mjs';
@@ -125,7 +125,12 @@ const MOMENTS = {
   'when it reconnects': () => host.sockets.forEach((socket) => socket.destroy()),
 };
 
-async function asksAgain(moment, uid) {
+async function asksAgain(cause, uid) {
+  // A chat shows its messages before it is connected, and until then there is no connection that could rest or break.
+  const moment = async (page) => {
+    await (await chatIn(page)).waitForSelector('.link-line[data-state="online"]', { state: 'attached' });
+    await cause(page);
+  };
   for (const one of [uid, `${uid}2`]) await host.write('seller', one, `For ${one}.`);
   await tabs(uid, host.same, [CHAT], async (page) => {
     const chat = await chatIn(page);
@@ -248,6 +253,7 @@ const tests = {
       await badge(page, 0);
       for (const [i, way] of ways.entries()) {
         await set(page, { class: `way${i}` }, 'main > div');
+        await sleep(20); // A message makes the element look at itself, unless it has done so in the last 10 ms.
         await host.write('seller', 'una', way);
         await badge(page, 1);
         // While the visible element reads a message, the other has the time to do whatever it would do.

@@ -11,20 +11,23 @@ import { summary } from '../sdk/suite.mjs';
 import { notIn, runCases, withBrowser } from './browser.mjs';
 import { eventually, say } from './chatdemo.mjs';
 import { Host } from './host.mjs';
-import { badge, chatIn, heard, row, set, shows, visit } from './visit.mjs';
+import { longLists } from './long_lists.mjs';
+import { badge, chatIn, heard, indexed, row, set, shows, visit } from './visit.mjs';
 
 const SOURCES = new URL('../../server/web/chatdemo/', import.meta.url);
 const axe = await readFile(new URL('node_modules/axe-core/axe.min.js', import.meta.url), 'utf8');
 
 // It refuses a text such as "refuse 200" with that reason code.
-const moderator = http.createServer(async (request, response) => {
+// It runs in this process, which can be busy for longer than the node's default limit. It keeps idle connections, whose end could cross a request.
+const moderator = http.createServer({ keepAliveTimeout: 0 }, async (request, response) => {
   const [, code] = /refuse (\d+)/.exec(Buffer.from((await json(request)).payload, 'base64').toString()) ?? [];
   response.end(JSON.stringify({ allow: !code, reason_code: Number(code ?? 0) }));
 }).listen(0, '127.0.0.1');
 await once(moderator, 'listening');
 
 /** The users of `host` may do everything. Those of `shop` stay in the chats of its back-end, and cannot search. */
-const host = await Host.start({ search: { on: true }, webhook: { before_send: { enabled: true, http_addr: `http://127.0.0.1:${moderator.address().port}` } } });
+const host = await Host.start({ search: { on: true },
+  webhook: { before_send: { enabled: true, http_addr: `http://127.0.0.1:${moderator.address().port}`, timeout: '60s' } } });
 const shop = await Host.start({ clients: { startChats: false } });
 let context;
 
@@ -121,7 +124,9 @@ const tests = {
     await post('', 'strict', { type: 1000, content: '{0} has joined' });
     await open(element('eva', 'selected="group:strict"'), async (page, chat) => {
       await shows(chat, 'Has it arrived?', TEXTS.unsupported);
+      const field = await chat.$('#compose');
       await setTexts(page, { reason200: 'no phone numbers{unknown}' });
+      await field.waitForElementState('hidden'); // New texts make new views, and a key that is pressed in the old field is lost.
       for (const code of [200, 201]) await say(chat, `refuse ${code}`);
       await eventually(async () => (await all(chat, '.why')).map((text) => text.split(' · ')[0]),
         ['not sent: no phone numbers', `not sent: ${TEXTS.reasonModerated}`]);
@@ -130,6 +135,7 @@ const tests = {
       await chat.waitForSelector('.reaction');
       await host.node.post('/group/member', { channel_id: 'strict', channel_type: 2, member: 'eva', mute_until: -1 });
       await eventually(() => all(chat, '#locked'), [TEXTS.youMuted]);
+      await indexed(host, 'eva', 'arrived', 1);
       await chat.fill('#search', 'arrived');
       await page.route('**/usersearch', (route) => route.abort());
       await chat.press('#search', 'Enter');
@@ -224,7 +230,7 @@ const tests = {
       await eventually(() => present(chat, ...controls), ['#invite-link', '.from:enabled']);
     });
     await look(shop, async (page, chat) => {
-      assert.deepEqual(await present(chat, ...controls), ['#search', '#account', '#chat-settings', '.member-list']);
+      await eventually(() => present(chat, ...controls), ['#search', '#account', '#chat-settings', '.member-list']);
       await shop.write('mate', 'hal', 'The back-end has begun this chat');
       await chat.click('.from:enabled');
       await shows(chat, 'The back-end has begun this chat');
@@ -322,7 +328,7 @@ const tests = {
         await page.keyboard.press(forward);
         assert.equal(await chat.evaluate(() => document.activeElement.className), 'from');
         await chat.click('.status');
-        await chat.waitForSelector('#disband');
+        for (const part of ['#disband', '.member-list li']) await chat.waitForSelector(part);
         await fitsAndIsAccessible(chat, `${lang}: the panel`);
       });
     }
@@ -335,7 +341,7 @@ notIn(['webkit'], 'the interception of requests', tests['refusals and failures a
 try {
   await withBrowser(async (opened) => {
     context = opened;
-    await runCases(tests);
+    await runCases({ ...tests, ...longLists(host, open) });
   });
 } finally {
   await Promise.all([host.end(), shop.end()]);

@@ -15,7 +15,8 @@ browser-webkit: server web app-packages ## the suite of <wkim-chat> in WebKitGTK
 	@sh test/browser/run.sh --version >/dev/null
 	@sh test/suites.sh "sh test/network.sh env WKIM_BROWSER=webkit node test/browser/element.mjs"
 
-perf-element: server web ## the bytes that <wkim-chat> loads at a first and a second visit, and twenty tabs
+perf-element: server web ## the bytes that <wkim-chat> loads at a first and a second visit, its CPU time with many chats, and twenty tabs
 	$(call install_deps,$(DEPS_BROWSER))
 	@sh test/browser/run.sh bench_element.mjs
+	@sh test/browser/run.sh bench_lists.mjs
 	@TABS=20 ONLY='many tabs' sh test/browser/run.sh element_life.mjs

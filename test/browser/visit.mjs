@@ -22,6 +22,10 @@ export const heard = (page, type, id = '') => page.evaluate(([wanted, from]) =>
   window.heard.filter((event) => event.type === wanted && event.id === from).map(({ detail }) => detail), [type, id]);
 export const badge = (page, total, id) => eventually(async () => (await heard(page, 'unread', id)).at(-1), total, 'the event `unread`');
 
+/** Waits until a search finds so many messages. The index follows them after a while. */
+export const indexed = (host, uid, text, total) =>
+  eventually(async () => (await host.node.post('/plugins/wk.plugin.search/usersearch', { uid, text })).total, total, 'the hits');
+
 /** The frame of an element, once its page has loaded. */
 export async function chatIn(page, element = 'wkim-chat') {
   const chat = await (await page.waitForSelector(`${element} iframe`, { state: 'attached' })).contentFrame();

@@ -79,6 +79,7 @@ export class Link {
     this.sight = { isResting: false, isCovered: false };
     this.rests = this.isNeeded = false;
     this.markers = new Set();
+    this.told = new Map(); // The conversations as the store has them, by key.
   }
 
   // A chat that nobody sees gives up its connection, unless it has something to send.
@@ -117,20 +118,20 @@ export class Link {
   }
 
   follow({ subscribe, getSnapshot }, listener) {
-    let last = getSnapshot();
-    this.removers.push(subscribe(() => {
-      const before = last;
-      listener(last = getSnapshot(), before);
-    }));
+    this.removers.push(subscribe(() => listener(getSnapshot())));
   }
 
   // A conversation that has not changed is the same object as before.
-  listed(list, before) {
-    const [known, keys] = [new Set(before), new Set(list.map(({ key }) => key))];
+  listed(list) {
+    const changed = list.filter((one) => this.told.get(one.key) !== one);
     const tell = ({ channel, unread, timestamp, lastMessage, mentionSeq, mute, top }, removed) => this.tell.onConversation(
       { ...chatOf(channel), unread, at: timestamp, last: lastMessage ? plain(lastMessage) : null, removed, mention: mentionSeq, mute, top });
-    for (const one of before) if (!keys.has(one.key)) tell(one, true);
-    for (const one of list) if (!known.has(one)) tell(one, false);
+    for (const one of changed) this.told.set(one.key, one);
+    if (this.told.size > list.length) {
+      const stays = new Set(list);
+      for (const one of this.told.values()) if (!stays.has(one) && this.told.delete(one.key)) tell(one, true);
+    }
+    for (const one of changed) tell(one, false);
   }
 
   listen(manager, name, listener) {
@@ -173,7 +174,7 @@ export class Link {
     chat.im.chatManager.clientSeq = Math.floor(Math.random() * 2 ** 30); // Chats that share a connection need different numbers.
     this.follow(chat.observe.unsent(), () => this.pace());
     this.follow(chat.observe.connection(), (link) => this.changed(link));
-    this.follow(chat.observe.conversations(), (list, before) => this.listed(list, before));
+    this.follow(chat.observe.conversations(), (list) => this.listed(list));
     this.follow(chat.observe.unsent(), (list) => tell.onFailed(list.filter((m) => m.status === sdk.MessageStatus.Fail).map((m) => chatOf(m.channel))));
     this.follow(chat.observe.unread(), ({ total }) => tell.onUnread(total));
     chat.on('synced', tell.onSynced);
@@ -310,6 +311,7 @@ export class Link {
   members(c, limit) { return this.chat.members(channelOf(c), { limit }); }
   group(call, c, ...rest) { return this.chat.groups[call](channelOf(c), ...rest); }
   profile(c, maxAgeMs) { return this.chat.profile(channelOf(c), maxAgeMs); }
+  knownProfile(c) { return this.chat.observe.profile(channelOf(c)).getSnapshot(); }
   setProfile(changes, group) { return this.chat.setProfile(changes, group && channelOf(group)); }
   typing(c) { this.chat.typing(channelOf(c)); }
   report(m, reason) { return this.chat.report(m.source, reason); }

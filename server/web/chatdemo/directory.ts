@@ -66,8 +66,11 @@ export class Directory {
 
   /** What is known now. Whatever the page draws is thereby kept current. */
   profile(id: string, type: number = PERSON): Profile {
-    if (Date.now() - (this.askedAt.get(`${type}:${id}`) ?? 0) > ASK_MS) void this.ask(id, type);
-    return this.profiles.get(`${type}:${id}`) ?? NO_PROFILE;
+    const key = `${type}:${id}`;
+    if (Date.now() - (this.askedAt.get(key) ?? 0) > ASK_MS) void this.ask(id, type);
+    // A row that scrolls into view has the name that came with the list, and does not wait for a newer one.
+    if (id && !this.profiles.has(key)) this.profiles.set(key, this.store.connection.knownProfile({ id, type }));
+    return this.profiles.get(key) ?? NO_PROFILE;
   }
 
   async ask(id: string, type: number, maxAgeMs?: number): Promise<void> {

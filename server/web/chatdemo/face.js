@@ -31,7 +31,7 @@ export function face(store, id, type, size = '') {
     node: h('span', { class: 'face' }, picture, !size && dot),
     draw() {
       const [name, { logo }] = [nameOf(store, id, type), store.directory.profile(id, type)];
-      dot.hidden = type !== PERSON || !store.people.isOnline(id);
+      dot.toggleAttribute('hidden', type !== PERSON || !store.people.isOnline(id));
       if (drawn === `${name} ${logo}`) return;
       drawn = `${name} ${logo}`;
       picture.replaceChildren(id && id === store.robot ? icon('robot') : initials(name),

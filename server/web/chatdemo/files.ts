@@ -4,21 +4,22 @@ import { keepDrawn, toolButton } from './controls.js';
 import { h, modal, setText } from './dom.js';
 import { nameOf } from './face.js';
 import { momentText, t } from './i18n.js';
-import type { Chat, Message, Store, View } from './model.js';
-import { rowsIn } from './person.js';
+import type { Chat, Message, Store } from './model.js';
 import { mediaView } from './pictures.js';
+import { longList, type Row } from './rows.js';
 import { hasGone, type Update } from './updates.js';
 
 /** The server's kinds of files, and the text of each. */
 const KINDS = { '': 'allFiles', image: 'pictures', video: 'videos', audio: 'recordings', other: 'otherFiles' };
 
-function fileRow(store: Store, c: Chat, m: Message, onShow: () => void): View {
+function fileRow(store: Store, c: Chat, m: Message, onShow: () => void): Row {
   const media = mediaView(store, c, m);
   const about = h('span', { class: 'soft small' });
   return {
     node: h('li', null, media?.node, h('div', { class: 'row' }, about, h('button', { class: 'quiet', type: 'button', onclick: onShow }, t('showInChat')))),
     draw: () => setText(about, [m.from && nameOf(store, m.from), momentText(m.at)].filter(Boolean).join(' · ')),
     stop: media?.stop,
+    isInUse: () => media?.node.querySelector<HTMLMediaElement>('.player')?.paused === false,
   };
 }
 
@@ -31,11 +32,11 @@ export function filesDialog(store: Store, c: Chat): void {
     h('div', { class: 'tabs', role: 'group', 'aria-label': t('chatFiles') }, tabs), h('div', { class: 'file-pages' }, list, status, more));
   /** Another tab gets another object, so that a late page of the one before does not show. */
   let shown: { kind: string; files: Message[]; cursor?: string } = { kind: '', files: [] };
-  const showRows = rowsIn(list, (key) => {
-    const m = shown.files.find((one) => one.key === key) as Message;
+  let listed = new Map<string, Message>();
+  const { draw, stop } = longList(list, (key) => {
+    const m = listed.get(key) as Message;
     return fileRow(store, c, m, () => { dialog.close(); store.jump(c, m.seq); });
-  });
-  const draw = (): void => showRows(dialog.open ? shown.files.map(({ key }) => key) : []);
+  }, () => [...(listed = new Map(shown.files.map((m) => [m.key, m]))).keys()]);
 
   async function load(): Promise<void> {
     const asked = shown;
@@ -70,7 +71,7 @@ export function filesDialog(store: Store, c: Chat): void {
   dialog.addEventListener('close', () => {
     store.removeEventListener('list', closeIfLeft);
     stopUpdates();
-    draw();
+    stop();
   });
   dialog.classList.add('files');
   keepDrawn(store, dialog, draw);

@@ -5,7 +5,8 @@ import { avatar, h, icon, linked } from './dom.js';
 import { nameOf } from './face.js';
 import { t } from './i18n.js';
 import type { Chat, Mention, Store, View } from './model.js';
-import { matching, personRow, rowsIn } from './person.js';
+import { matching, personRow } from './person.js';
+import { rowsIn } from './rows.js';
 import { NOTES } from './texts.notes.js';
 
 const EVERYONE = '@'; // No uid contains it.

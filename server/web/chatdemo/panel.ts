@@ -89,5 +89,6 @@ export function panel(store: Store, c: Chat, onOpen: OpenChat, onClose: () => vo
     h('header', { class: 'row' }, toolButton('close', t('close'), onClose, { id: 'close-panel' }), h('h2', null, title), edit.node),
     h('div', { class: 'panel-body' }, parts.map(({ node }) => node))),
     draw: () => [edit, ...parts].forEach((view) => view.draw()),
+    stop: () => parts.forEach((view) => view.stop?.()),
   };
 }

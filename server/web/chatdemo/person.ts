@@ -1,10 +1,11 @@
 // People in lists. The uid stands beside a name that its user has chosen.
 import { PERSON } from './api.js';
 import { option } from './controls.js';
-import { h, icon, place, setText } from './dom.js';
+import { h, icon, setText } from './dom.js';
 import { face, handleOf, nameOf } from './face.js';
 import { t } from './i18n.js';
 import type { Store, View } from './model.js';
+import { rowsIn } from './rows.js';
 
 const SUGGESTED_MAX = 30;
 const SEPARATOR = /[\s,，;；]+/;
@@ -20,18 +21,6 @@ export function personRow(store: Store, uid: string, props: object, ...after: un
       setText(name, nameOf(store, uid));
       setText(handle, store.directory.hasFixedName(uid) ? '' : `@${uid}`);
     },
-  };
-}
-
-/** Returns a function that shows a row for each uid. Rows are reused, so that they keep the focus. */
-export function rowsIn(parent: HTMLElement, make: (uid: string) => View): (uids: string[]) => void {
-  let rows = new Map<string, View>();
-  return (uids) => {
-    const old = rows;
-    rows = new Map(uids.map((uid) => [uid, old.get(uid) ?? make(uid)]));
-    old.forEach((row, uid) => rows.has(uid) || row.stop?.());
-    rows.forEach((row) => row.draw());
-    place(parent, [...rows.values()].map(({ node }) => node));
   };
 }
 

@@ -6,7 +6,7 @@ import { rank } from './directory.js';
 import { h, icon, modal, setText } from './dom.js';
 import { t } from './i18n.js';
 import type { Chat, Message, Store, View } from './model.js';
-import { rowsIn } from './person.js';
+import { rowsIn } from './rows.js';
 import { summary } from './quote.js';
 import { wholeMessage } from './whole.js';
 

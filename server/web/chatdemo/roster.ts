@@ -6,7 +6,8 @@ import { isMuted, rank } from './directory.js';
 import { h, icon, modal, setText } from './dom.js';
 import { t } from './i18n.js';
 import type { Chat, Member, OpenChat, Store, View } from './model.js';
-import { fullName, matching, personRow, picker, rowsIn, tellSkipped, unknownIds } from './person.js';
+import { fullName, matching, personRow, picker, tellSkipped, unknownIds } from './person.js';
+import { longList, rowsIn } from './rows.js';
 import { blockChoice } from './safety.js';
 
 const MUTE_SECONDS: Record<string, number> = { forHour: 3600, forDay: 86_400, forWeek: 604_800, forGood: 0 };
@@ -116,7 +117,7 @@ function memberRow(store: Store, c: Chat, uid: string, onOpen: OpenChat): View {
       row.draw();
       row.node.toggleAttribute('disabled', !store.directory.mayOpen(uid));
       setText(role, rank(now.role) ? t(now.role) : '');
-      muted.hidden = !isMuted(now);
+      muted.toggleAttribute('hidden', !isMuted(now));
     },
   };
 }
@@ -124,21 +125,21 @@ function memberRow(store: Store, c: Chat, uid: string, onOpen: OpenChat): View {
 export function roster(store: Store, c: Chat, onOpen: OpenChat): View {
   let shown = PAGE;
   const list = h('ul', { class: 'member-list' });
-  const show = rowsIn(list, (uid) => memberRow(store, c, uid, onOpen));
+  const { draw, stop } = longList(list, (uid) => memberRow(store, c, uid, onOpen), read);
   const add = choiceButton({ id: 'add-members', icon: 'plus', text: t('addMembers'), action: () => addDialog(store, c) });
   const search = h('input', { type: 'search', placeholder: t('search'), 'aria-label': t('search'), oninput: draw });
   const more = choiceButton({ id: 'more-members', icon: 'down', text: t('moreResults'), action: () => { shown += PAGE; draw(); } });
   const bans = choiceButton({ id: 'banned', icon: 'block', text: t('bannedPeople'), action: () => store.attempt(bansDialog(store, c)) });
-  const node = h('section', null, h('h3', null, t('members')), search, add, list, more, bans);
-  function draw(): void {
+  const node = h('section', { hidden: true }, h('h3', null, t('members')), search, add, list, more, bans);
+  function read(): string[] {
     const uids = (c.members ?? []).map(({ uid }) => uid);
     const found = matching(store, uids, search.value);
-    show(found.slice(0, shown));
     node.hidden = !uids.length;
     search.hidden = uids.length < SEARCH_FROM && !search.value;
     more.hidden = found.length <= shown;
     bans.hidden = !store.config.bans || store.directory.power(c) < rank('admin');
     add.hidden = !store.directory.startsChats || !c.group || isMuted(c.group) || store.directory.power(c) < rank(c.group.who_adds === 'all' ? 'member' : 'admin');
+    return found.slice(0, shown);
   }
-  return { node, draw };
+  return { node, draw, stop };
 }

@@ -3,7 +3,8 @@ import { type Choice, confirmDialog, formDialog, keepDrawn, option, radios, tool
 import { h, modal } from './dom.js';
 import { t } from './i18n.js';
 import type { Message, Store, View } from './model.js';
-import { fullName, personRow, rowsIn } from './person.js';
+import { fullName, personRow } from './person.js';
+import { rowsIn } from './rows.js';
 import { summary } from './quote.js';
 
 const REASONS = ['spam', 'harassment', 'illegal', 'other'];

@@ -1,11 +1,12 @@
 // Full-text search in the user's conversations.
 import { errorText } from './api.js';
-import { h, modal } from './dom.js';
+import { h, modal, setText } from './dom.js';
 import { nameOf } from './face.js';
 import { agoText, t } from './i18n.js';
 import { unformatted } from './formatting.js';
 import type { Message, OpenChat, Store } from './model.js';
 import { summary } from './quote.js';
+import { longList } from './rows.js';
 import { textOf } from './stream.js';
 
 const PATIENCE_MS = 10_000; // The server gives up after 8 seconds.
@@ -32,12 +33,25 @@ function hitRow(store: Store, m: Message, query: string, onclick: () => void): H
 }
 
 export function searchDialog({ store, query, onOpen }: { store: Store; query: string; onOpen: OpenChat }): void {
-  const list = h('ul', { class: 'member-list' });
+  const list = h('ul', null);
   const status = h('p', { class: 'soft', id: 'search-status', role: 'status' }, t('searching'));
   const more = h('button', { class: 'quiet', type: 'button', onclick: load }, t('moreResults'));
-  const dialog = modal(t('searchMessages', { query }), status, list, h('div', { class: 'row end' }, more,
+  const dialog = modal(t('searchMessages', { query }), status, h('div', { class: 'member-list' }, list), h('div', { class: 'row end' }, more,
     h('button', { class: 'quiet', type: 'button', onclick: () => dialog.close() }, t('close'))));
+  const hits = new Map<string, Message>();
+  const { draw, stop } = longList(list, (id) => {
+    const m = hits.get(id) as Message;
+    return { node: hitRow(store, m, query, () => open(m)), draw: () => undefined };
+  }, () => {
+    setText(status, said.status);
+    setText(more, said.more);
+    more.hidden = !said.more;
+    return [...hits.keys()];
+  });
+  /** The texts around the list, which change in the same frame as its rows. */
+  let said = { status: '', more: '' };
   let [page, read, hidden] = [1, 0, 0];
+  dialog.addEventListener('close', stop);
 
   function open(m: Message): void {
     dialog.close();
@@ -60,20 +74,18 @@ export function searchDialog({ store, query, onOpen }: { store: Store; query: st
 
   async function load(): Promise<void> {
     more.hidden = true;
-    status.textContent = t('searching');
+    said = { status: t('searching'), more: '' };
+    draw();
     try {
       const { messages, total, partial } = await whileOnline<Found>(() => store.connection.search(query, page));
       const shown = messages.filter((m) => !store.hides({ type: m.channelType }, m.from));
       [page, read, hidden] = [page + 1, read + messages.length, hidden + messages.length - shown.length];
-      list.append(...shown.map((m) => hitRow(store, m, query, () => open(m))));
-      status.textContent = t(partial ? 'foundSoFar' : 'found', { n: total - hidden });
-      more.textContent = t('moreResults');
-      more.hidden = messages.length === 0 || read >= total;
+      for (const m of shown) hits.set(m.id, m);
+      said = { status: t(partial ? 'foundSoFar' : 'found', { n: total - hidden }), more: messages.length && read < total ? t('moreResults') : '' };
     } catch (error) {
-      status.textContent = errorText(error);
-      more.textContent = t('retry');
-      more.hidden = false;
+      said = { status: errorText(error), more: t('retry') };
     }
+    draw();
   }
   load();
 }

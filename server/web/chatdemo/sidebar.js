@@ -2,15 +2,20 @@
 import { accountDialog } from './account.js';
 import { GROUP, PERSON, ROOM } from './api.js';
 import { toolButton } from './controls.js';
-import { batched, h, icon, place, setText } from './dom.js';
+import { batched, h, icon, setText } from './dom.js';
 import { agoText, cappedText, t } from './i18n.js';
 import { newChatDialog } from './dialog.js';
 import { face, handleOf, nameOf, otherTab, typingText } from './face.js';
 import { linkLine } from './link.js';
 import { summary } from './quote.js';
+import { longList } from './rows.js';
 import { searchDialog } from './search.js';
 import { site } from './site.js';
+import { keyOf } from './store.js';
 
+const TICK_MS = 30000; // The times in the list age.
+
+const timeOf = (c) => c.last?.at ?? c.at;
 const hasFailed = (store, c) => Boolean(c.failed) || store.drafts.withLost(c).length > 0;
 
 function digest(store, c) {
@@ -25,7 +30,9 @@ function digest(store, c) {
   return c.type === GROUP && m.kind !== 'system' && who ? `${who}: ${text}` : text;
 }
 
-function rowOf(store, c, onOpen) {
+// `chat` gives the row's chat. That is another object once the chat has been removed and has come back.
+function rowOf(store, chat, onOpen) {
+  const { key, id, type } = chat();
   const name = h('span', { class: 'name' });
   const handle = h('span', { class: 'handle' });
   const mention = h('span', { class: 'mentioned', role: 'img', 'aria-label': t('mentioned') }, icon('at'));
@@ -34,22 +41,31 @@ function rowOf(store, c, onOpen) {
   const [muted, pinned] = ['muted', 'pinned'].map((flag) =>
     h('span', { class: `flag soft ${flag}`, role: 'img', 'aria-label': t(flag) }, icon(flag)));
   const badge = h('span', { class: 'badge', role: 'img' });
-  const picture = face(store, c.id, c.type);
-  const button = h('button', { type: 'button', class: 'chat-row', 'data-key': c.key,
-    onclick: () => onOpen(c.id, c.type) },
+  const picture = face(store, id, type);
+  const button = h('button', { type: 'button', class: 'chat-row', 'data-key': key,
+    onclick: () => onOpen(id, type) },
     picture.node,
     h('span', { class: 'chat-text' },
       h('span', { class: 'row' }, name, handle, at), h('span', { class: 'row' }, last, pinned, muted, mention, badge)));
+  let drawn;
   return {
     node: h('li', null, button),
     draw() {
+      const c = chat();
+      const texts = [nameOf(store, id, type), type === PERSON ? handleOf(store, id) : '', typingText(store, c) || digest(store, c)];
+      const [isOpen, isTyping, isFailed] = [store.open === c, c.typing.length > 0, hasFailed(store, c)];
+      const look = JSON.stringify([texts, isOpen, isTyping, isFailed, c.mention, c.unread, c.mute, c.top, timeOf(c)]);
+      const tick = Math.floor(Date.now() / TICK_MS);
       picture.draw();
-      at.textContent = agoText(c.last?.at ?? c.at);
-      setText(name, nameOf(store, c.id, c.type));
-      setText(handle, c.type === PERSON ? handleOf(store, c.id) : '');
-      setText(last, typingText(store, c) || digest(store, c));
-      last.classList.toggle('typing', c.typing.length > 0);
-      last.classList.toggle('failed', hasFailed(store, c));
+      if (drawn?.look === look && drawn.tick === tick) return;
+      const ago = agoText(timeOf(c));
+      if (at.textContent !== ago) at.textContent = ago;
+      const isSame = drawn?.look === look;
+      drawn = { look, tick };
+      if (isSame) return;
+      [name, handle, last].forEach((node, i) => setText(node, texts[i]));
+      last.classList.toggle('typing', isTyping);
+      last.classList.toggle('failed', isFailed);
       mention.hidden = !c.mention;
       badge.textContent = c.unread ? cappedText(c.unread, 99) : '';
       badge.setAttribute('aria-label', c.unread ? t('unreadCount', { n: c.unread }) : '');
@@ -57,17 +73,45 @@ function rowOf(store, c, onOpen) {
       pinned.hidden = !c.top;
       badge.classList.toggle('silent', c.mute);
       badge.hidden = c.unread === 0;
-      button.classList.toggle('open', store.open === c);
-      button.setAttribute('aria-current', String(store.open === c));
+      button.classList.toggle('open', isOpen);
+      button.setAttribute('aria-current', String(isOpen));
     },
   };
 }
 
-// footer: the demo's buttons for language and theme.
-export function sidebar({ store, onOpen, onSignOut, footer = [] }) {
-  const rows = new WeakMap();
+// The chats that match the search field. A chat that was opened in another way than by its row is scrolled to.
+function chatList(store, search, onOpen, before) {
   const list = h('ul', { class: 'chat-list', 'aria-label': t('chats') });
   const note = h('p', { class: 'soft note' });
+  const node = h('nav', { class: 'chat-nav', 'aria-label': t('chats') }, before, list, note);
+  let [chats, revealed] = [[], undefined];
+  const open = (id, type) => {
+    revealed = keyOf(id, type);
+    onOpen(id, type);
+  };
+  const make = (key) => {
+    let c = store.conversations.get(key) ?? chats.find((one) => one.key === key);
+    return rowOf(store, () => (c = store.conversations.get(key) ?? c), open);
+  };
+  const { draw, reveal, stop } = longList(list, make, () => {
+    const wanted = search.value.trim().toLowerCase();
+    chats = [...store.conversations.values()];
+    if (wanted) chats = chats.filter((c) => `${c.id} ${nameOf(store, c.id, c.type)}`.toLowerCase().includes(wanted));
+    chats.sort((a, b) => b.top - a.top || timeOf(b) - timeOf(a));
+    if (chats.length || !store.ready) note.textContent = '';
+    else note.textContent = t(wanted ? 'noMatch' : 'noChats');
+    // Until the whole list has been read, a chat's place is not known.
+    if (store.ready && store.open?.key !== revealed) {
+      revealed = store.open?.key;
+      if (revealed) reveal(revealed, node);
+    }
+    return chats.map(({ key }) => key);
+  });
+  return { node, draw, stop };
+}
+
+// footer: the demo's buttons for language and theme.
+export function sidebar({ store, onOpen, onSignOut, footer = [] }) {
   const search = h('input', { type: 'search', id: 'search', placeholder: t('search'),
     'aria-label': t('search'), oninput: () => draw(),
     onkeydown: (e) => {
@@ -82,30 +126,23 @@ export function sidebar({ store, onOpen, onSignOut, footer = [] }) {
       && toolButton('plus', t('newChat'), () => newChatDialog({ store, onStart: onOpen }), { class: 'round', id: 'new-chat' })];
   const link = linkLine(store, onSignOut, 'waitingShort');
   const [myFace, myName] = [face(store, store.uid, PERSON, 'own'), h('strong', { id: 'me' })];
+  const chats = chatList(store, search, onOpen, inMessages);
 
+  // The title of a hidden tab does not wait for a frame.
   const draw = batched(() => {
     myFace.draw();
     setText(myName, nameOf(store, store.uid));
-    const wanted = search.value.trim().toLowerCase();
-    inMessages.hidden = !wanted || !store.config.search;
-    inMessages.textContent = t('searchMessages', { query: search.value.trim() });
-    const shown = [...store.conversations.values()]
-      .filter((c) => `${c.id} ${nameOf(store, c.id, c.type)}`.toLowerCase().includes(wanted))
-      .sort((a, b) => b.top - a.top || (b.last?.at ?? b.at) - (a.last?.at ?? a.at));
-    place(list, shown.map((c) => {
-      if (!rows.has(c)) rows.set(c, rowOf(store, c, onOpen));
-      const row = rows.get(c);
-      row.draw();
-      return row.node;
-    }));
-    note.textContent = shown.length || !store.ready ? '' : wanted ? t('noMatch') : t('noChats');
+    const query = search.value.trim();
+    inMessages.toggleAttribute('hidden', !query || !store.config.search);
+    if (query) inMessages.textContent = t('searchMessages', { query });
+    chats.draw();
     const { unread } = store;
     if (site.isDemo) document.title = `${unread ? `(${unread}) ` : ''}${myName.textContent} · ${t('title')}`;
   });
 
   const causes = ['list', 'people', 'link', 'ready'];
   for (const cause of causes) store.addEventListener(cause, draw);
-  const minute = setInterval(draw, 30000);
+  const minute = setInterval(draw, TICK_MS);
   draw();
   const node = h('aside', { class: 'sidebar' },
     h('header', { class: 'me' }, myFace.node,
@@ -114,7 +151,7 @@ export function sidebar({ store, onOpen, onSignOut, footer = [] }) {
       site.isDemo && h('button', { class: 'tool', type: 'button', id: 'sign-out', 'aria-label': t('signOut'),
         title: t('signOut'), onclick: onSignOut }, icon('leave'))),
     h('div', { class: 'row tools' }, tools),
-    h('nav', { class: 'chat-nav', 'aria-label': t('chats') }, inMessages, list, note),
+    chats.node,
     site.isDemo && h('footer', { class: 'row foot' },
       h('div', { class: 'invite' }, otherTab({ with: store.uid }, icon('tab'), t('somebodyElse'))), footer));
   return {
@@ -122,6 +159,7 @@ export function sidebar({ store, onOpen, onSignOut, footer = [] }) {
     stop() {
       clearInterval(minute);
       link.stop();
+      chats.stop();
       for (const cause of causes) store.removeEventListener(cause, draw);
     },
   };

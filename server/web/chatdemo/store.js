@@ -4,6 +4,7 @@
 import { Link } from './adapter.js';
 import { errorText, GROUP, PERSON, robotUid, ROOM } from './api.js';
 import { Directory, muteText } from './directory.js';
+import { batched } from './dom.js';
 import { Drafts } from './drafts.js';
 import { formatting } from './formatting.js';
 import { t } from './i18n.js';
@@ -29,6 +30,7 @@ export class Store extends EventTarget {
     this.uid = uid;
     this.visitor = visitor;
     this.conversations = new Map();
+    this.listChanged = batched(() => this.emit('list')); // A page of the list has hundreds of chats.
     this.open = /** @type {import('./model.js').Chat | null} */ (null);
     this.recent = [];
     this.drafts = new Drafts(visitor ? '' : uid);
@@ -131,7 +133,7 @@ export class Store extends EventTarget {
         mute: false, top: false, reads: new Map(), quoted: new Map(), typing: [], mention: 0, mentionSeen: 0,
         draft: { text, named: new Map(named) }, replySeq, seen: 0, readTo: 0, known: true, loaded: false };
       this.conversations.set(key, c);
-      this.emit('list');
+      this.listChanged();
     }
     return c;
   }
@@ -146,7 +148,7 @@ export class Store extends EventTarget {
     c.removed = removed;
     if (removed && c !== this.open && !c.failed) this.conversations.delete(c.key);
     if (c === this.open && last?.seq && last.seq === c.seen && !c.mention && !document.hidden) c.unread = 0; // The server hears of it shortly.
-    this.emit('list');
+    this.listChanged();
   }
 
   // A chat with a failed message is listed, even if the user has left it, until that message is sent or deleted.

@@ -19,7 +19,9 @@ class Clusters(Case):
                 self.assertEqual((seen["level"], seen["waits"], [n["linked"] for n in seen["nodes"]]),
                                  (level, [], [True] * 3))
                 self.assertTrue(all(n["leads"] for n in seen["nodes"]))
-        srv.eventually(settled, 40)
+        srv.eventually(settled, 40)     # Earlier releases have no barrier.
+        if level == LEVEL:
+            cluster.settle()
 
     def load(self, cluster):
         load = Load(cluster.nodes)
@@ -159,7 +161,7 @@ class Mixed(Clusters):
             start(NEW, node)
         for node in cluster.nodes:
             srv.eventually(lambda node=node: command(NEW, node, "status"), 120)
-        cluster.settle()
+        srv.wait_for(lambda: not status(cluster)["waits"], 120)     # Without a managerToken, 0.9.0 does not report to the barrier.
         self.assertTrue(all(node["replicas"] < 6 for node in status(cluster)["nodes"]), "a node needs no peer")
         load = self.load(cluster)
         load.stop()

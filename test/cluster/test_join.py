@@ -226,9 +226,9 @@ class Moved(three.Running, unittest.TestCase):
             def check():
                 for node in cluster.nodes:
                     said = node.call("GET", "/cluster/status")[1]
-                    self.assertEqual(said["waits"], [])
                     self.assertEqual(["%d@%s" % (n["id"], n["addresses"]) for n in said["nodes"]], cluster.listed())
             srv.eventually(check, 60)
+            cluster.settle()
             self.assertEqual(cluster.post("/channel", {"channel_id": "g%d" % round_, "channel_type": 2,
                                                        "subscribers": ["ann"]})[0], 200)
 

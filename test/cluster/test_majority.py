@@ -61,7 +61,7 @@ class Majority(three.Running, unittest.TestCase):
             "nodeId": 2, "seed": ["%s:%d" % (first.host, first.ports["cluster"])]}}))
         self.addCleanup(srv.Running.end, self, second)
         second.start(three.READY_S)
-        srv.wait_for(lambda: not second.call("GET", "/cluster/status")[1]["waits"], 120)
+        second.settle()
         self.assertEqual(checksums.problems([first, second]), [])
         return second
 

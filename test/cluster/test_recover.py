@@ -124,7 +124,8 @@ class Recover(three.Running, unittest.TestCase):
 
     def test_a_pair_has_not_settled_while_its_second_replicas_are_copied(self) -> None:
         nodes = self.serve(srv.merged(OPTIONS, {"cluster": {"slotCount": 16}}), count=2).settle().nodes
-        survivor, lost = nodes
+        # A founder that answers late gets no vote in a pair, so its loss would need no recovery.
+        survivor, lost = nodes if get(nodes[0], "/cluster/status")["nodes"][1]["leads"] else reversed(nodes)
         lose_disk(lost)
         self.follow_advice(survivor)
         lost.launch()

@@ -127,12 +127,8 @@ class Recording(Case):
             self.assertEqual(node.stop(), 0)
             if "under way" not in said(NEW, node, "export", "--dry-run"):
                 return True
-            log = node.root / "out.log"
-            healed = log.read_text().count("lists_healed") if log.exists() else 0
-            await_webhooks(node.start(60))
-            # A pass that heals the lists of conversations begins anew at each start.  Nothing shows whether one is due.
-            with contextlib.suppress(AssertionError):
-                srv.wait_for(lambda: log.read_text().count("lists_healed") > healed, 5)
+            node.start(60).settle()
+            await_webhooks(node)
             return False
         srv.wait_for(is_idle, 60, "the work that is under way")
         command(NEW, node, "export", "--out", node.root / "export")
@@ -142,7 +138,8 @@ class Recording(Case):
         """The replicas are equal, and a backup of the cluster has the records of the export."""
         for node in nodes:
             srv.wait_for(node.ready, 120, "the start")
-            srv.eventually(lambda node=node: self.assertEqual(status(node)["waits"], []), 120)  # type: ignore[misc]
+        nodes[0].settle()
+        for node in nodes:
             self.assert_raised(node)
         self.assertEqual(checksums.problems(nodes), [])
         numbers = itertools.count()

@@ -17,7 +17,7 @@ struct relay {
     wk_relay_merge merge;
     struct event *timer;
     size_t waiting;
-    void *user;     /* of wk_relay_poll */
+    void *user;      /* of wk_relay_poll */
     bool has_merged; /* this round, so a late answer only waits for the next one */
 };
 

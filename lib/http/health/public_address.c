@@ -117,10 +117,13 @@ static void public_advance(struct wk_public_address *p, enum route_kind kind)
     struct route *r = &p->routes[kind];
 
     if (r->request.done) {
-        pthread_mutex_lock(&p->lock);
-        public_note_answer(&r->request, &r->found);
-        const bool is_news = r->found.failures && r->found.failures < QUICK_FAILURES;
+        struct finding found = r->found; /* Only this thread writes it. */
 
+        public_note_answer(&r->request, &found);
+        const bool is_news = found.failures && found.failures < QUICK_FAILURES;
+
+        pthread_mutex_lock(&p->lock);
+        r->found = found;
         pthread_mutex_unlock(&p->lock);
         wk_curl_fini(&r->request);
         r->due_ms = wk_now_ms() + (is_news ? QUICK_PAUSE_MS : timing[kind].pause_ms);

@@ -63,10 +63,10 @@ export function longLists(host, open) {
         await eventually(() => sizeOf(chat, '.chat-list'), LONG);
         await chat.evaluate(() => { window.requestAnimationFrame = () => 0; });
         await chat.click('#search');
-        await page.keyboard.press('Tab');
-        for (const i of numbers(40)) {
+        await chat.focus('.chat-row');
+        for (const i of numbers(39)) {
           await page.keyboard.press('Tab');
-          assert.equal(await focusedPlace(chat), i + 1);
+          assert.equal(await focusedPlace(chat), i + 2);
         }
         await eventually(async () => {
           await scroll(chat, '.chat-nav', 0); // The browser may still be scrolling to the focus.

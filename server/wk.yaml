@@ -361,6 +361,7 @@ cluster:
   #joinToken: ""                  # a secret that all nodes share
   #previousJoinToken: ""          # the old one, while the nodes change to a new joinToken
   #joinTokenOptional: false       # true while a running cluster gets its first joinToken
+  #revision: ""                   # any text; the verdict names a node that has another
   #tls:                           # between nodes; all three or none
   #  caFile: /etc/wukongim/nodes-ca.pem
   #  certFile: /etc/wukongim/node.pem

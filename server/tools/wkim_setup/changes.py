@@ -5,7 +5,8 @@ unless the operator has edited it on this machine alone. That is not so if this 
 or if the other machine's did. For this comparison, a value has placeholders for its machine's address and folder.
 
 The history has an entry for each version of what must be alike. A machine accepts only settings that grew out of its
-own, so neither an old file nor one from a machine that has missed a change can undo that change.
+own, so neither an old file nor one from a machine that has missed a change can undo that change. For the
+other keys and files, it is enough that a file is no older than the last one that the machine has joined.
 """
 
 from __future__ import annotations
@@ -145,10 +146,12 @@ def is_behind(one: State, other: State) -> bool:
 def follow(plan: Plan, before: State, replace: bool) -> None:
     """Begins a `join` on a machine that has a node. The plan has the other machine's state, and `before` is ours."""
     state, source = plan.state, plan.brought.state
+    if not replace and (is_behind(source, before) or source.file_time < before.file_time):
+        has_crossed = is_behind(source, before) and is_behind(before, source)
+        remedy = ("Both machines have a change of their own, so one has to go" if has_crossed else
+                  "Either the file is old, or its machine has missed that change: run `wkim-setup` here, and `join` there")
+        raise Failure(f"this machine has a change that the file lacks. {remedy}. To give this machine's change up, add --replace")
     if is_behind(source, before):
-        if not replace:
-            raise Failure("this machine has a change that the file lacks. Either the file is old, or its machine has missed that "
-                          "change: run `wkim-setup` here, and `join` there. To give this machine's change up, add --replace")
         # The backup volume may have the version that is given up, and must not take it for a newer one.
         state.history = (before.history + source.history)[-HISTORY_LENGTH:]
     plan.follows = True

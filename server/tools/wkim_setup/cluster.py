@@ -6,6 +6,7 @@ import argparse
 import contextlib
 import secrets
 import shutil
+import time
 from pathlib import Path
 
 from . import alerts, bundle, certificates, changes, checks, node, probe, server, system
@@ -112,6 +113,7 @@ def plan_join_file(plan: Plan) -> None:
     def write() -> None:
         token = probe.local_api(Config(layout, layout.config.read_bytes())).new_token(JOIN_UID, JOIN_SECONDS)
         settings = Bundle(state.for_another_machine(), extras={"token": token.encode(), **issued})
+        settings.state.file_time = time.time()
         for path in layout.config_dir, certificates.AUTHORITY_KEY, *([alerts.RECEIVERS] if state.alerts else []):
             settings.add(path)
         del settings.files[layout.certificate]
@@ -153,7 +155,7 @@ def prove_same_folder(plan: Plan, config: Config, folder: Path) -> None:
         file_id = probe.upload(client, JOIN_UID, content.encode(), is_in_folder=True)
     except Failure as error:
         raise Failure(f"{error}\nThe node at {writer} must be running and reachable. A file from `wkim-setup grow` admits new "
-                      "machines for a week, or until that command runs again") from None
+                      "machines for a week, or until a machine writes a newer one") from None
     # Listing the folders keeps NFS from answering with what it has cached.
     reader = 'ls "$0" "$0/${1%%/*}" "$0/${1%/*}" >/dev/null; cat "$0/$1"'
     result = system.attempt("sh", "-c", reader, folder, file_id, as_user=True)
@@ -195,5 +197,8 @@ def plan_join(plan: Plan, args: argparse.Namespace) -> None:
         # It needs the node's user, and comes before any file is written.
         plan.add(Phase.PREPARE, f"check that {folder} is the folder of the other nodes", lambda: prove_same_folder(plan, config, folder))
     plan.add_brought_files()
-    plan_copy(plan)
+    # A member has the data, and its change must not wait for a machine that is down.
+    if is_new or before.unfinished == [args.command]:
+        state.unfinished = [args.command]
+        plan_copy(plan)
     plan.closing.append(f"This machine is node {state.nodes[own[0]]} of {state.name}. Delete {args.file}, which has the cluster's secrets.")

@@ -6,6 +6,7 @@ what was intended and nothing else.
 
 from __future__ import annotations
 
+import hashlib
 import json
 import tempfile
 from dataclasses import dataclass
@@ -50,6 +51,8 @@ def wanted_keys(layout: Layout, state: State) -> dict[str, Any]:
             "cluster.addr": f"tcp://{host}:{CLUSTER_PORT}",
             "cluster.serverAddr": f"{host}:{CLUSTER_PORT}",
             "cluster.joinToken": state.join_token,
+            # Only Caddy's site has these, so the nodes could not otherwise see that a machine has missed their change.
+            "cluster.revision": hashlib.sha256(json.dumps([state.names, state.backends]).encode()).hexdigest()[:16],
             "cluster.tls.caFile": str(layout.authority),
             "cluster.tls.certFile": str(layout.certificate),
             "cluster.tls.keyFile": str(layout.certificate),

@@ -25,8 +25,8 @@ SERVICE = "wkim.service"
 START_SECONDS, RELOAD_SECONDS = 600, 30
 # While this file exists, the node cannot start without the restored data.
 RESTORE_GATE = LOCAL_UNITS / f"{SERVICE}.d/wkim-restore.conf"
-# A reload applies the first of these keys, and only an empty node reads the second.
-NEED_NO_RESTART = {"clientJwt.keys", "cluster.seed"}
+# A reload applies the first two of these keys, and only an empty node reads the third.
+NEED_NO_RESTART = {"clientJwt.keys", "cluster.revision", "cluster.seed"}
 
 
 def plan_user(plan: Plan) -> None:
@@ -235,7 +235,8 @@ def plan_start(plan: Plan, settings: Config) -> None:
         system.systemctl("enable", SERVICE)
         if system.unit_property(SERVICE, "ActiveState") == "active":
             # A mistake, or a file that only root can read, must not stop a node that serves.
-            system.run(layout.server, "check-config", "-c", layout.config, as_user=True)
+            said = system.run(layout.server, "check-config", "-c", layout.config, as_user=True)
+            plan.closing += [line for line in said.splitlines() if line.startswith("warning:") and line not in plan.closing]
             system.systemctl("reload", SERVICE)
         if SERVICE in plan.state.stale and system.is_running(SERVICE):
             if plan.state.is_cluster:

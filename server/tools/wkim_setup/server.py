@@ -6,12 +6,15 @@ import argparse
 import secrets
 from pathlib import Path
 
-from . import alerts, app_key, backups, caddyfile, certificates, checks, node, proxy, public, system
+from . import alerts, app_key, backups, caddyfile, certificates, checks, node, probe, proxy, public, system
 from .arguments import OLD_KEY
 from .config import Config
 from .plan import Phase, Plan
 from .state import State
 from .system import Failure
+
+DIFFERENCES = ("setting_differs", "sign_in_differs")
+AGREE_SECONDS = 20  # The nodes compare their settings within seconds of a reload.
 
 
 def plan_packages(plan: Plan) -> None:
@@ -54,6 +57,16 @@ def retire(state: State, things: list[str]) -> None:
     state.has_old_key = state.has_old_key and OLD_KEY not in things
 
 
+def check_nodes_agree(plan: Plan) -> None:
+    """A machine that has missed a change may still need the old key, name or origin, and may lack the new one."""
+    api = probe.local_api(Config(plan.layout, plan.layout.config.read_bytes()))
+
+    def differences() -> str:
+        return "\n".join(reason["text"] for reason in api.call("/cluster/health")["reasons"] if reason["key"] in DIFFERENCES)
+
+    system.wait("all machines to have the earlier changes, which `wkim-setup join` gives them", AGREE_SECONDS, differences)
+
+
 def plan_change(plan: Plan, args: argparse.Namespace) -> None:
     """`rotate-key` and `retire` change the state once, however often an interruption makes the operator repeat them."""
     state, words = plan.state, [args.command, *getattr(args, "retired", [])]
@@ -62,6 +75,8 @@ def plan_change(plan: Plan, args: argparse.Namespace) -> None:
     if state.nodes:
         certificates.authority_key(plan.layout)
     if state.unfinished != words:
+        if state.nodes:
+            check_nodes_agree(plan)
         state.unfinished = words
         if args.command == "retire":
             retire(state, args.retired)

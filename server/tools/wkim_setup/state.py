@@ -56,7 +56,7 @@ class State:
     stale: list[str] = field(default_factory=list)
     # The progress of a restore that has not ended.
     restore: dict[str, Any] = field(default_factory=dict)
-    # The words of a `rotate-key` or `retire` that has not ended, and the key that is about to replace app.key.
+    # The words of a `rotate-key`, `retire` or first `join` that has not ended, and the key that is about to replace app.key.
     unfinished: list[str] = field(default_factory=list)
     new_key: str = ""
     # Which run of the node wkim-setup saw last, and with which settings.
@@ -64,6 +64,8 @@ class State:
     # The latest versions of what all machines must have, and the hashes of what `join` last brought. See changes.py.
     history: list[str] = field(default_factory=list)
     received: dict[str, str] = field(default_factory=dict)
+    # When the file of this machine's last `join` was written. In such a file, it is that file's own time.
+    file_time: float = 0
 
     @property
     def names(self) -> list[str]:

@@ -117,7 +117,11 @@ static void no_row_holds_more_nodes_than_the_first_with_its_key(void **state)
         while (strcmp(rows[i].key, rows[first].key) != 0)
             first++;
         assert_true(rows[i].holds <= rows[first].holds);
-        if (rows[i].severity == WK_SEVERITY_CRITICAL)
+        /* No stop of a node makes an outage of the proxy worse, and its repair may need one. */
+        const bool is_of_proxy =
+            i == WK_PROBLEM_PROXY_DOWN || i == WK_PROBLEM_PUBLIC_CERTIFICATE_EXPIRED;
+
+        if (rows[i].severity == WK_SEVERITY_CRITICAL && !is_of_proxy)
             assert_in_range(rows[i].holds, WK_HOLDS_UNAFFECTED, WK_HOLDS_ALL);
     }
 }

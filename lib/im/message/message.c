@@ -25,9 +25,9 @@
 #include "store/txn.h"
 
 #define IM_SEND_ANSWERED 0x80 /* stage of a call whose message is not stored (again) */
+#define REMIND_RENEWAL_MESSAGES 128
 /* The search for a repeat ends behind so many bytes of other messages with its client_msg_no.  What
  * is not found is stored, so a long message is read in vain a few times at most. */
-#define REMIND_RENEWAL_MESSAGES 128
 #define COMPARED_BYTES 65536u
 #define COMPARED_PAYLOADS 16u /* and so many times its own payload */
 

@@ -41,8 +41,10 @@ class ProxyFile:
 
 
 def shipped() -> set[str]:
-    """The files of the checkout that configure a proxy.  Pages only quote them, and tests have their own."""
-    names = run("git", "-C", ROOT, "ls-files", "--cached", "--others", "--exclude-standard", ":!test", ":!*.md").splitlines()
+    """The files of the checkout that configure a proxy.  Pages only quote them, and tests have their own.
+    wkim-setup adds to the shipped Caddyfile, and make setup-test runs the result."""
+    names = run("git", "-C", ROOT, "ls-files", "--cached", "--others", "--exclude-standard", ":!test", ":!*.md",
+                ":!server/tools/wkim_setup").splitlines()
     texts = {name: (ROOT / name).read_text(errors="replace") for name in names if (ROOT / name).is_file()}
     return {name for name, text in texts.items() if IS_PROXY.search(text) or "caddyfile" in name.lower()}
 

@@ -64,6 +64,24 @@ static void a_banned_user_is_kicked_by_the_next_leader(void **state)
     cl_logout(&conns[0]);
 }
 
+/* The leader keeps the messages for a node that it cannot reach, and sends them again later. */
+static void a_banned_user_gets_nothing_that_was_kept_for_its_node(void **state)
+{
+    const unsigned leader = (unsigned)nodes_leader(&n, slot_of("u")), node = (leader + 1) % 3;
+
+    (void)state;
+    assert_int_equal(log_in(node, &conns[0], "u"), OK);
+    nodes_cut(&n, leader, node);
+    set_flags_of_u(leader, WKIM_CHANNEL_FLAG_BAN);
+    assert_true(say(leader, "x", PERSON, "u", "secret"));
+    nodes_pass(&n, 200);
+    nodes_join(&n, leader, node);
+    nodes_pass(&n, 1500);
+    assert_int_equal(conns[0].kicks, 1);
+    assert_string_equal(got(&conns[0]), "");
+    cl_logout(&conns[0]);
+}
+
 static void nobody_comes_in_after_its_ban_was_answered(void **state)
 {
     const unsigned leader = (unsigned)nodes_leader(&n, slot_of("u")), node = (leader + 1) % 3;
@@ -412,6 +430,7 @@ int main(void)
         THREE(a_new_leader_decides_the_kicks_of_many_connections),
         THREE(a_ban_reaches_a_client_whose_leader_was_lost),
         THREE(a_banned_user_is_kicked_by_the_next_leader),
+        THREE(a_banned_user_gets_nothing_that_was_kept_for_its_node),
         THREE(a_kick_does_not_rely_on_an_earlier_one_that_is_under_way),
         THREE(a_kick_succeeds_only_when_the_node_of_the_client_has_heard_it),
         THREE(nobody_comes_in_after_its_ban_was_answered),

@@ -67,10 +67,10 @@ enum ft_statement {
 struct ft_db {
     sqlite3 *sql; /* NULL: closed */
     sqlite3_stmt *statements[FT_STATEMENTS];
-    int64_t pending; /* the first row of `source` that FTS5 has not seen; 0: none */
-    int error;       /* the first SQLite error; later statements do nothing */
+    int64_t pending;  /* the first row of `source` that FTS5 has not seen; 0: none */
+    int error;        /* the first SQLite error; later statements do nothing */
     bool is_outdated; /* That error only means another format, or other fields. */
-    size_t stage;    /* of the compaction; 0: none is under way */
+    size_t stage;     /* of the compaction; 0: none is under way */
     int64_t compacted_span;
 };
 

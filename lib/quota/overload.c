@@ -45,7 +45,7 @@ bool wk_overload_refuses(struct wk_overload *o, uint64_t now_ms, const struct wk
     if (now_ms >= o->sheds_until_ms)
         return false;
     if (u->sends < MANY_SENDS / 4 * quarters && u->bytes < u->bytes_max / 4 * quarters)
-        return false;
+        return u->receivers_lag; /* That prolongs nothing, or one stuck client would stop all. */
     o->sheds_until_ms = now_ms + HOLD_MS;
     return true;
 }

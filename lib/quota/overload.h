@@ -9,10 +9,11 @@
  *   - For four periods, senders wait at every answer because its memory for input is full.
  *
  * It then keeps half as much under way as was needed to begin, so that it stays busy and goes on
- * reading. It stops shedding when it has refused nothing for a while.
+ * reading. While its receivers lag, it takes nothing. It stops shedding when its own backlog has
+ * caused no refusal for a while.
  *
  * This always holds:
- *   - A shard with less than half of its SENDs and half of its memory refuses nothing.
+ *   - A shard with less than half of its SENDs and of each memory refuses nothing.
  *   - Time without answers starts no shedding, however long it lasts. */
 #ifndef WK_QUOTA_OVERLOAD_H
 #define WK_QUOTA_OVERLOAD_H
@@ -21,7 +22,8 @@
 /* This is what a shard has read and not yet answered. */
 struct wk_unanswered {
     uint64_t sends, bytes, bytes_max;
-    bool senders_wait; /* Some are not read, because the memory is full. */
+    bool senders_wait;  /* Some are not read, because the memory is full. */
+    bool receivers_lag; /* Clients hold so much output that more would have some closed. */
 };
 
 /* A zeroed one is ready for use. */

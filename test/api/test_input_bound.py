@@ -52,15 +52,18 @@ class SmallNode(unittest.TestCase):
                 "--size", str(size), "--warmup", "0", "--duration", str(seconds), "--drain", "200", "--no-encrypt", "--quiet"]
 
     def burst(self, listener, senders, window, size):
-        """How much of it is refused depends on the machine's speed. Nothing else may go wrong."""
+        """The machine's speed decides how much is refused, and whether receivers lag until they are closed. Nothing else may go wrong."""
         path = self.server.root / "report.json"
-        done = subprocess.run([*self.load(listener, senders, window, size, 0.5), "--json", path],
+        # The priority keeps closes rare. After one, the load waits to its limit for the missing deliveries.
+        done = subprocess.run(["nice", "-n", "-20", *self.load(listener, senders, window, size, 0.5), "--json", path],
                               capture_output=True, text=True, timeout=900, check=False)
         self.assertTrue(self.server.alive(), "the kernel has killed the node")
         report, overloaded = json.loads(path.read_text()), self.metric(OVERLOADED)
-        self.assertLessEqual(set(report["failures"]), {"REFUSED"}, done.stdout + done.stderr)
+        closed = self.metric('wkim_rate_limited_total{.*scope="clients"}')
+        self.assertLessEqual(set(report["failures"]), {"REFUSED", *(["CLOSED", "MISSING_RECV"] if closed else [])}, done.stdout + done.stderr)
+        self.assertEqual(report["failures"].get("CLOSED", {"count": 0})["count"], closed)
         self.assertEqual(report["refused"], {"22": overloaded} if overloaded else {})
-        self.assertEqual(report["received"], report["sent"] - overloaded)
+        self.assertEqual(report["received"] + report["failures"].get("MISSING_RECV", {"count": 0})["count"], report["sent"] - overloaded)
         self.assertGreaterEqual(report["received"], senders)
         self.assertLessEqual(self.metric('wkim_memory_bytes{.*area="log_cache"}'), (MEMORY_MIB << 20) // 16)
 

@@ -26,10 +26,13 @@ static uint64_t input_room(const struct wk_conn *c)
 
 static struct wk_unanswered input_unanswered(const struct wk_node_shard *ns)
 {
+    const bool receivers_lag = ns->memory.bytes > ns->node->set.client_memory / 2;
+
     return (struct wk_unanswered){ .sends = ns->inflight_sends,
                                    .bytes = ns->inflight_bytes,
                                    .bytes_max = ns->input.bytes_max,
-                                   .senders_wait = !wk_list_empty(&ns->input.waiting) };
+                                   .senders_wait = !wk_list_empty(&ns->input.waiting),
+                                   .receivers_lag = receivers_lag };
 }
 
 void wk_input_note_answer(const struct wk_conn *c, uint64_t waited_ms)

@@ -64,6 +64,18 @@ static void a_shard_that_stays_behind_keeps_half_and_more_for_single_sends(void 
     assert_true(wk_overload_refuses(&policy, now_ms, &backlog, true));
 }
 
+static void receivers_that_lag_refuse_more_but_neither_start_nor_prolong_it(void **state)
+{
+    (void)state;
+    backlog.receivers_lag = true;
+    overload();
+    backlog.sends = 0;
+    now_ms += HOLD_MS - 1;
+    assert_true(refuses());
+    now_ms++;
+    assert_false(refuses());
+}
+
 static void shedding_lasts_while_it_is_needed(void **state)
 {
     (void)state;
@@ -185,6 +197,7 @@ int main(void)
 {
     const struct CMUnitTest tests[] = {
         TEST(a_shard_that_stays_behind_keeps_half_and_more_for_single_sends),
+        TEST(receivers_that_lag_refuse_more_but_neither_start_nor_prolong_it),
         TEST(shedding_lasts_while_it_is_needed),
         TEST(a_slow_machine_serves_an_ordinary_burst),
         TEST(a_fast_machine_may_have_what_it_serves_in_a_second),

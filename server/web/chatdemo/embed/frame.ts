@@ -19,6 +19,7 @@ const LATE_MS = 3000;
 const base = new URL('..', location.href).href;
 const config = { ...settings, client_api_url: base, client_api_port: true, backend_url: '' };
 const screen = new Screen((message) => post({ type: 'refused', code: 'chat_refused', message }));
+const [OVERTAKEN_MS, SUCCESSOR_MS, SUCCESSORS] = [15_000, 2000, 3];
 const renewals: ((failure?: string) => void)[] = [];
 let app = '';
 let state: State;
@@ -26,6 +27,7 @@ let store: Store | undefined;
 /** Undefined until `offline` needs it, and null if it could not be loaded. */
 let caching: typeof Caching | null | undefined;
 let givenToken = '';
+let renewedAt = -Infinity;
 let tokenRefusal = '';
 let unread: number | undefined;
 let [isCached, isDrawn, isSynced, hasEnded] = [false, false, false, false];
@@ -44,13 +46,29 @@ async function token(): Promise<string> {
     const failure = await new Promise<string | undefined>((done) => renewals.push(done) === 1 && post({ type: 'renew' }));
     if (failure) throw Object.assign(new Error(failure), { temporary: true });
   }
+  if (givenToken) renewedAt = performance.now();
   return givenToken = state.session?.token ?? '';
+}
+
+// Where each new token ends the old one, two tabs that ask the app at once overtake each other. The adapter gives up when a
+// renewed token is refused too, so such a request is repeated with the token that the other tab has got.
+async function authorized(url: string, init: RequestInit, successors = SUCCESSORS): Promise<Response> {
+  const response = await fetch(url, init);
+  const headers = new Headers(init.headers);
+  const used = headers.get('Authorization');
+  const current = (): string => `Bearer ${state.session?.token}`;
+  const wasRenewed = successors < SUCCESSORS || used === `Bearer ${givenToken}`;
+  if (response.status !== 401 || !successors || !wasRenewed || performance.now() - renewedAt > OVERTAKEN_MS) return response;
+  if (used === current()) await new Promise((done) => { setTimeout(done, SUCCESSOR_MS); });
+  if (!state.session || used === current()) return response;
+  headers.set('Authorization', current());
+  return authorized(url, { ...init, headers }, successors - 1);
 }
 
 // The adapter would try an unusable address for ever, and does not pass on why a token is refused.
 // A sign-out cannot empty the browser's HTTP cache, so no file may get into that.
 async function request(url: string, init: RequestInit): Promise<Response> {
-  const response = await fetch(url, url.endsWith('/file/links') ? { ...init, body: JSON.stringify({ ...JSON.parse(init.body as string), no_store: true }) } : init);
+  const response = await authorized(url, url.endsWith('/file/links') ? { ...init, body: JSON.stringify({ ...JSON.parse(init.body as string), no_store: true }) } : init);
   const isRoute = response.ok && url.endsWith('/route');
   const body = (isRoute || response.status === 401) && await response.clone().json().catch(() => undefined);
   if (response.status === 401) tokenRefusal = body?.msg ?? '';

@@ -70,7 +70,7 @@ class Device:
     signed_in: bool = True
     token_holds: bool = True
     client: wkproto.Client | None = None
-    may_get: set[str] = dataclasses.field(default_factory=set)      # the words that it could read at some time
+    may_get: set[str] = dataclasses.field(default_factory=set)      # the words that a delivery may bring
     may_be_told: set[str] = dataclasses.field(default_factory=set)  # the same for notifications, which need no token
 
 
@@ -80,6 +80,7 @@ class Model:
         self.direct: list[Message] = []
         self.banned: set[str] = set()
         self.devices: list[Device] = []
+        self.once_readable: dict[str, set[str]] = {uid: set() for uid in USERS}    # since the uid's last erasure
 
     def readable(self, uid: str) -> list[Message]:
         return [*(m for group in self.groups.values() if group.admits(uid) for m in group.messages),
@@ -92,12 +93,15 @@ class Model:
         return device.token_holds and device.uid not in self.banned
 
     def note_rights(self) -> None:
-        """A delivery can be late, so a device may get whatever it could read at some time."""
+        """A delivery can be late, and goes to the devices that its user has by then.  So a device that is signed in
+        may get whatever its user could read at some time."""
+        for uid in {*USERS} - self.banned:
+            self.once_readable[uid] |= self.words(uid)
         for device in self.devices:
             if device.signed_in and device.uid not in self.banned:
                 device.may_be_told |= self.words(device.uid)
             if self.may_call(device):
-                device.may_get |= self.words(device.uid)
+                device.may_get |= self.once_readable[device.uid]
 
     def sign_out(self, uid: str, flag: int | None) -> None:
         for device in (d for d in self.devices if d.uid == uid):
@@ -107,6 +111,7 @@ class Model:
     def erase(self, uid: str) -> None:
         """A ban and the entries of deny lists outlast it."""
         self.sign_out(uid, None)
+        self.once_readable[uid] = set()
         for group in self.groups.values():
             group.members.discard(uid)
             group.messages = [m for m in group.messages if m.author != uid]

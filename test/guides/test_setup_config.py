@@ -5,12 +5,13 @@ import sys
 import tempfile
 import types
 import unittest
+from unittest import mock
 
 ROOT = pathlib.Path(__file__).resolve().parents[2]
 sys.path[1:1] = [str(ROOT / "test/api"), str(ROOT / "server/tools")]
 sys.dont_write_bytecode = True
 import server as srv
-from wkim_setup import changes, config, node
+from wkim_setup import backups, changes, config, node, system
 from wkim_setup.bundle import Bundle, File
 from wkim_setup.plan import Plan
 from wkim_setup.state import State
@@ -210,6 +211,32 @@ class Machines(unittest.TestCase):
             changes.adapt_copy(plan, copy)
             self.assertEqual([copy.get(key) for key in ("httpAddr", "tlsAddr", "external.ip")], expected)
             self.assertIn(f"httpAddr was 192.0.2.1:5002 on the other machine, and is {expected[0]} on this one.", plan.notes)
+
+
+class Keeping(unittest.TestCase):
+    def setUp(self):
+        self.volume = pathlib.Path(self.enterContext(tempfile.TemporaryDirectory(prefix="wkim-setup-")))
+
+    def save(self, machine, line="", drop_in=""):
+        """Returns how many backups stay after that machine has saved its settings."""
+        root = self.volume / machine
+        paths = {"ENVIRONMENT": root / "wkim.env", "OFFERED_KEEP": root / "keep", "AGREED_KEEP": root / "keep.env",
+                 "DROP_IN_PATH": root / "unit.d/wkim-setup.conf"}
+        system.write(paths["ENVIRONMENT"], f"{line}\n".encode(), 0o600)
+        system.write(root / "unit.d/override.conf", f"[Service]\nEnvironment=A=b {drop_in}\n".encode(), 0o600)
+        with mock.patch.multiple(backups, **paths), mock.patch.object(system, "unit_property", return_value=drop_in or "A=b BACKUP_KEEP=7"):
+            backups.agree_on_keep(self.volume)
+        return int(paths["AGREED_KEEP"].read_text().removeprefix("BACKUP_KEEP="))
+
+    def test_only_a_written_number_lowers_how_many_stay(self):
+        self.assertEqual([self.save("a"), self.save("a", "BACKUP_KEEP=30"), self.save("b")], [7, 30, 30])
+        self.assertEqual([self.save("a", "#BACKUP_KEEP=30"), self.save("a"), self.save("b")], [30] * 3)
+        self.assertEqual([self.save("a", "BACKUP_KEEP=7"), self.save("b")], [7, 7])
+        self.assertEqual([self.save("b", drop_in="BACKUP_KEEP=20"), self.save("b"), self.save("b", drop_in="BACKUP_KEEP=7")], [20, 20, 7])
+
+    def test_a_new_machine_or_a_removed_line_can_raise_it(self):
+        self.assertEqual([self.save("a", "BACKUP_KEEP='3'"), self.save("b", "BACKUP_KEEP=2"), self.save("a")], [3, 3, 7])
+        self.assertEqual([self.save("c", "BACKUP_KEEP=9"), self.save("b", "BACKUP_KEEP=4"), self.save("a")], [9, 4, 4])
 
 
 if __name__ == "__main__":

@@ -44,6 +44,8 @@ ExecStartPre=+{prefix}/bin/wkim-setup save-settings
 DROP_IN_PATH = LOCAL_UNITS / "wkim-backup.service.d/wkim-setup.conf"
 
 AGREED_KEEP, OFFERED_KEEP = Path("/run/wkim-backup-keep.env"), STATE_DIR / "keep"
+KEEP_LINE = re.compile(rb"(?m)^\s*BACKUP_KEEP=[\"']?(.*?)[\"']?\s*$")
+KEEP_IN_UNIT = re.compile(rb"(?m)^\s*Environment\s*=.*\bBACKUP_KEEP=")
 NIGHTLY_PATH, TIMER_PATH = LOCAL_UNITS / "wkim-nightly.service", LOCAL_UNITS / "wkim-backup.timer.d/wkim-setup.conf"
 CLUSTER_DROP_IN = f"""# {NIGHTLY_PATH.name} repeats a failed backup, unless another machine has made it by then.
 Restart=no
@@ -109,18 +111,19 @@ def machine_settings(volume: Path, address: str) -> Path:
 
 
 def agree_on_keep(volume: Path) -> None:
-    """The number that was changed last, on any machine, holds for all. A new machine can only raise it."""
+    """The number that the operator wrote last, on any machine, holds for all. A new machine or a default can only raise it."""
     settings = system.unit_property("wkim-backup.service", "Environment").replace(" ", "\n").encode()
-    own = re.findall(rb"(?m)^\s*BACKUP_KEEP=[\"']?(.*?)[\"']?\s*$", settings + b"\n" + (system.read(ENVIRONMENT) or b""))[-1]
-    agreed, offered = (system.read(volume / "wkim-keep") or own).strip(), system.read(OFFERED_KEEP)
+    from_file = KEEP_LINE.findall(system.read(ENVIRONMENT) or b"")
+    own = (from_file or KEEP_LINE.findall(settings))[-1]
+    is_written = from_file or any(KEEP_IN_UNIT.search(system.read(path) or b"") for path in DROP_IN_PATH.parent.glob("*.conf"))
+    offer, last_offer = own if is_written else b"default", system.read(OFFERED_KEEP)
+    agreed = (system.read(volume / "wkim-keep") or own).strip()
     if not own.isdigit() or not agreed.isdigit():
         raise Failure(f"BACKUP_KEEP in {ENVIRONMENT} and the content of {volume}/wkim-keep must be numbers")
-    if offered is None:
-        agreed = max(agreed, own, key=int)
-    elif offered != own:
-        agreed = own
+    if offer != last_offer:
+        agreed = own if is_written and last_offer is not None else max(agreed, own, key=int)
     system.write(volume / "wkim-keep", agreed + b"\n", 0o600)
-    system.write(OFFERED_KEEP, own, 0o600)
+    system.write(OFFERED_KEEP, offer, 0o600)
     system.write(AGREED_KEEP, b"BACKUP_KEEP=" + agreed + b"\n", 0o644)
 
 

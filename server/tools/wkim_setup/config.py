@@ -6,7 +6,6 @@ what was intended and nothing else.
 
 from __future__ import annotations
 
-import hashlib
 import json
 import tempfile
 from dataclasses import dataclass
@@ -15,6 +14,7 @@ from typing import Any
 
 from . import system
 from .layout import ROOT_DIR, Layout
+from .plan import digest
 from .state import LOCAL_API, State
 
 TCP_PORT, WEBSOCKET_PORT, API_PORT, MANAGER_PORT, CLIENT_API_PORT, CLUSTER_PORT = 5100, 5200, 5001, 5300, 5400, 11110
@@ -52,7 +52,7 @@ def wanted_keys(layout: Layout, state: State) -> dict[str, Any]:
             "cluster.serverAddr": f"{host}:{CLUSTER_PORT}",
             "cluster.joinToken": state.join_token,
             # Only Caddy's site has these, so the nodes could not otherwise see that a machine has missed their change.
-            "cluster.revision": hashlib.sha256(json.dumps([state.names, state.backends]).encode()).hexdigest()[:16],
+            "cluster.revision": digest(json.dumps([state.names, state.backends]).encode())[:16],
             "cluster.tls.caFile": str(layout.authority),
             "cluster.tls.certFile": str(layout.certificate),
             "cluster.tls.keyFile": str(layout.certificate),

@@ -40,7 +40,8 @@ struct wk_clocks {
     _Atomic bool settled, set_back; /* the latter: there are setbacks */
     struct wk_clocks_status told;   /* to the log */
 
-    pthread_mutex_t lock; /* of all below */
+    pthread_mutex_t write_lock; /* of opt.write; only a holder of `lock` takes it */
+    pthread_mutex_t lock;       /* of all below */
     uint32_t members;
     int64_t now_us, asleep_us;
     int64_t own;   /* the system clock */
@@ -298,6 +299,27 @@ static void clocks_take_lag(struct wk_clocks *k, const struct wk_clocks_state *s
     k->stepped = s->stepped;
 }
 
+static struct wk_clocks_state clocks_state(const struct wk_clocks *k)
+{
+    return (struct wk_clocks_state){
+        .time_us = k->base == NEVER ? 0 : (uint64_t)(k->base + k->now_us),
+        .lag_us = (uint64_t)k->lag_us,
+        .left_us = k->until_us > k->now_us ? (uint64_t)(k->until_us - k->now_us) : 0,
+        .stepped = k->stepped,
+    };
+}
+
+static void clocks_store_step(struct wk_clocks *k)
+{
+    const struct wk_clocks_state state = clocks_state(k);
+
+    if (!k->opt.write)
+        return;
+    pthread_mutex_lock(&k->write_lock);
+    k->opt.write(k->opt.user, &state, &k->setbacks, false);
+    pthread_mutex_unlock(&k->write_lock);
+}
+
 /* Returns the size of the step. */
 static int64_t clocks_set(struct wk_clocks *k, int64_t to)
 {
@@ -306,6 +328,8 @@ static int64_t clocks_set(struct wk_clocks *k, int64_t to)
     if (by_us)
         wk_setbacks_move(&k->setbacks, k->base + k->now_us, by_us);
     k->base = to;
+    if (by_us < -AGREE_US)
+        clocks_store_step(k);
     return by_us;
 }
 
@@ -347,8 +371,10 @@ static int64_t clocks_target(struct wk_clocks *k, int64_t to, int64_t far_us)
                        k->now_us - k->behind_us < clocks_min(BACK_WAIT_US, clocks_delay_us(k));
     if (waits && !k->settled)
         (void)clocks_set(k, clocks_floor(k));
-    if (behind && !k->settled)
+    if (behind && !k->settled) {
         wk_setbacks_resume(&k->setbacks, k->base + k->now_us);
+        clocks_store_step(k);
+    }
     return waits ? k->base - k->lag_us : to;
 }
 
@@ -524,23 +550,24 @@ bool wk_clocks_state_take(struct wk_cursor *in, struct wk_clocks_state *out)
     return !in->bad && (out->time_us | out->lag_us | out->left_us) < TIME_MAX_US;
 }
 
-static struct wk_clocks_state clocks_state(const struct wk_clocks *k)
-{
-    return (struct wk_clocks_state){
-        .time_us = k->base == NEVER ? 0 : (uint64_t)(k->base + k->now_us),
-        .lag_us = (uint64_t)k->lag_us,
-        .left_us = k->until_us > k->now_us ? (uint64_t)(k->until_us - k->now_us) : 0,
-        .stepped = k->stepped,
-    };
-}
-
-void wk_clocks_state(struct wk_clocks *k, struct wk_clocks_state *out, struct wk_setbacks *setbacks)
+void wk_clocks_state(struct wk_clocks *k, struct wk_clocks_state *out)
 {
     clocks_lock(k);
     *out = clocks_state(k);
-    if (setbacks)
-        *setbacks = k->setbacks;
     pthread_mutex_unlock(&k->lock);
+}
+
+/* The write lock is taken first, so that an older state never replaces a newer one. */
+void wk_clocks_store(struct wk_clocks *k, bool closed)
+{
+    clocks_lock(k);
+    const struct wk_clocks_state state = clocks_state(k);
+    const struct wk_setbacks setbacks = k->setbacks;
+
+    pthread_mutex_lock(&k->write_lock);
+    pthread_mutex_unlock(&k->lock);
+    k->opt.write(k->opt.user, &state, &setbacks, closed);
+    pthread_mutex_unlock(&k->write_lock);
 }
 
 void wk_clocks_answer(struct wk_clocks *k, struct wk_buf *out)
@@ -631,7 +658,11 @@ int wk_clocks_new(struct wk_clocks **out, const struct wk_clocks_options *opt)
     k->opt = *opt;
     k->setbacks = opt->setbacks;
     k->age = k->base = NEVER;
+    if (!opt->closed)
+        wk_setbacks_extend(&k->setbacks,
+                           (int64_t)(opt->last.time_us + WK_CLOCKS_UNSAVED_MS * 1000));
     pthread_mutex_init(&k->lock, NULL);
+    pthread_mutex_init(&k->write_lock, NULL);
     clocks_lock(k);
     if (opt->last.time_us)
         k->base = (int64_t)opt->last.time_us - k->now_us;
@@ -644,8 +675,10 @@ int wk_clocks_new(struct wk_clocks **out, const struct wk_clocks_options *opt)
 
 void wk_clocks_free(struct wk_clocks *k)
 {
-    if (k)
-        pthread_mutex_destroy(&k->lock);
+    if (!k)
+        return;
+    pthread_mutex_destroy(&k->write_lock);
+    pthread_mutex_destroy(&k->lock);
     wk_free(k);
 }
 

@@ -29,6 +29,8 @@ void wk_clocks_state_put(struct wk_buf *out, const struct wk_clocks_state *s);
 bool wk_clocks_state_take(struct wk_cursor *in, struct wk_clocks_state *out); /* false: damaged */
 
 #define WK_CLOCKS_SAVE_MS 30000
+#define WK_CLOCKS_UNSAVED_MS                                                                       \
+    (2 * (uint64_t)WK_CLOCKS_SAVE_MS) /* a run can outlast its file so long */
 struct wk_clocks_options {
     const struct wk_clock *system; /* borrowed; NULL: the real one */
     const struct wk_log *log;
@@ -36,7 +38,13 @@ struct wk_clocks_options {
     const _Atomic uint64_t *cluster_delay_ms; /* applies instead if it is longer; may be NULL */
     struct wk_clocks_state last;              /* of the previous run */
     struct wk_setbacks setbacks;              /* likewise */
-    void (*save)(void *user); /* it is time to store wk_clocks_state.  May be NULL */
+    bool closed;                              /* that run made no timestamp after storing them */
+    void (*save)(void *user);                 /* it is time for wk_clocks_store.  May be NULL */
+    /* Stores these for the next run, and may block.  Calls do not overlap, and must not use the
+     * clocks.  A step back is stored before anybody sees it, on the thread that makes it, because
+     * after a crash nothing else would show that its timestamps are too early.  May be NULL. */
+    void (*write)(void *user, const struct wk_clocks_state *state,
+                  const struct wk_setbacks *setbacks, bool closed);
     void *user;
 };
 struct wk_clocks;
@@ -45,9 +53,9 @@ void wk_clocks_free(struct wk_clocks *k);
 const struct wk_clock *wk_clocks_clock(const struct wk_clocks *k); /* lock-free */
 /* False: the time is only a guess so far. */
 bool wk_clocks_is_settled(const struct wk_clocks *k);
-/* `setbacks` may be NULL. */
-void wk_clocks_state(struct wk_clocks *k, struct wk_clocks_state *out,
-                     struct wk_setbacks *setbacks);
+void wk_clocks_state(struct wk_clocks *k, struct wk_clocks_state *out);
+/* Passes the present state and `closed` to options.write. */
+void wk_clocks_store(struct wk_clocks *k, bool closed);
 
 /* The nodes of which a majority has to agree, with this one.  Until then nothing is settled. */
 void wk_clocks_set_members(struct wk_clocks *k, uint32_t count);

@@ -78,6 +78,12 @@ void wk_setbacks_resume(struct wk_setbacks *s, int64_t now)
     setbacks_add_step(s, (struct wk_setback){ now, now, now, 0, UNKNOWN, 0 });
 }
 
+void wk_setbacks_extend(struct wk_setbacks *s, int64_t until)
+{
+    for (struct wk_setback *step = s->steps; step < s->steps + s->n_steps; step++)
+        step->to = MAX(step->to, until);
+}
+
 void wk_setbacks_merge(struct wk_setbacks *s, const struct wk_setbacks *peer)
 {
     for (int i = 0; i < peer->n_ranges; i++)

@@ -29,6 +29,8 @@ struct wk_setbacks {
 void wk_setbacks_move(struct wk_setbacks *s, int64_t now, int64_t by);
 /* The time resumes where the last run ended, so it is early by the unknown downtime. */
 void wk_setbacks_resume(struct wk_setbacks *s, int64_t now);
+/* Timestamps up to `until` may have been made since the steps, though the time has not shown it. */
+void wk_setbacks_extend(struct wk_setbacks *s, int64_t until);
 /* Takes over the ranges of a peer. */
 void wk_setbacks_merge(struct wk_setbacks *s, const struct wk_setbacks *peer);
 /* The latest time at which the timestamp can have been made. */

@@ -16,8 +16,6 @@
 #include "base/hash.h"
 #include "members/members.h"
 
-#define UNSAVED_MS (2 * (uint64_t)WK_CLOCKS_SAVE_MS) /* how long a run can outlast its file */
-
 struct saved {
     struct wk_clocks_state state;
     uint64_t ids_ms, boot, uptime_ms;
@@ -54,11 +52,12 @@ static struct saved clock_decode(wkim_slice bytes)
 static uint64_t clock_first_id_ms(const struct saved *s, uint64_t boot)
 {
     const uint64_t time_ms = s->state.time_us / 1000, since_ms = wk_now_ms() - s->uptime_ms;
+    const bool is_recent = boot && boot == s->boot && since_ms < WK_CLOCKS_UNSAVED_MS;
 
     if (s->closed)
         return s->ids_ms + 1;
     return (s->ids_ms > time_ms ? s->ids_ms : time_ms) +
-           (boot && boot == s->boot && since_ms < UNSAVED_MS ? since_ms : UNSAVED_MS);
+           (is_recent ? since_ms : WK_CLOCKS_UNSAVED_MS);
 }
 
 static struct saved clock_read(struct wkim_node *n)
@@ -105,14 +104,19 @@ static int clock_write(const char *data_dir, const struct saved *s)
     return error;
 }
 
-static void clock_save(struct wkim_node *n, bool closed)
+static void clock_save(void *user, const struct wk_clocks_state *state,
+                       const struct wk_setbacks *setbacks, bool closed)
 {
+    struct wkim_node *n = user;
+
     if (n->world)
         return;
-    struct saved s = {
-        .ids_ms = n->time.ids_ms, .boot = n->time.boot, .uptime_ms = wk_now_ms(), .closed = closed
-    };
-    wk_clocks_state(n->time.clocks, &s.state, &s.setbacks);
+    const struct saved s = { .state = *state,
+                             .ids_ms = n->time.ids_ms,
+                             .boot = n->time.boot,
+                             .uptime_ms = wk_now_ms(),
+                             .closed = closed,
+                             .setbacks = *setbacks };
     const int error = s.state.time_us ? clock_write(n->data_dir, &s) : 0;
     if (error && !n->time.failing)
         wk_log(&n->log, WK_LOG_WARN, "node", "time_not_kept", "reason=\"%s/CLOCK: %s\"",
@@ -122,7 +126,7 @@ static void clock_save(struct wkim_node *n, bool closed)
 
 void wk_node_clock_close(struct wkim_node *n)
 {
-    clock_save(n, wk_clocks_is_settled(n->time.clocks));
+    wk_clocks_store(n->time.clocks, wk_clocks_is_settled(n->time.clocks));
 }
 
 /* A guessed time may be far ahead, and must not take later ids with it. */
@@ -139,7 +143,7 @@ int64_t wk_node_clock_id(struct wkim_node *n, struct wk_snowflake *ids, uint64_t
 
 static void clock_save_job(struct wk_read_job *j)
 {
-    clock_save(WK_CONTAINER(j, struct wkim_node, time.job), false);
+    wk_clocks_store(WK_CONTAINER(j, struct wkim_node, time.job)->time.clocks, false);
 }
 
 static void clock_saved(struct wk_read_job *j)
@@ -147,7 +151,7 @@ static void clock_saved(struct wk_read_job *j)
     atomic_store(&WK_CONTAINER(j, struct wkim_node, time.job)->time.saving, false);
 }
 
-/* A shard must not wait for the disk. */
+/* A shard waits for the disk only at a step back. */
 static void clock_save_soon(void *user)
 {
     struct wkim_node *n = user;
@@ -168,7 +172,9 @@ int wk_node_clock_open(struct wkim_node *n, wkim_error *err)
                                          .cluster_delay_ms = &n->set.cluster_clock_delay_ms,
                                          .last = last.state,
                                          .setbacks = last.setbacks,
+                                         .closed = last.closed,
                                          .save = clock_save_soon,
+                                         .write = clock_save,
                                          .user = n };
 
     if (!n->time.clocks && wk_clocks_new(&n->time.clocks, &o) != WKIM_OK)
@@ -176,7 +182,7 @@ int wk_node_clock_open(struct wkim_node *n, wkim_error *err)
     n->clock = wk_clocks_clock(n->time.clocks);
     for (uint32_t i = 0; i < n->n_shards; i++)
         n->shards[i].clock = n->clock;
-    clock_save(n, false);
+    wk_clocks_store(n->time.clocks, false);
     return WKIM_OK;
 }
 

@@ -18,12 +18,6 @@ OPTIONS = {"cluster": {"slotCount": f.load.SLOTS},
 TWINS = {f.load.slot_of(name): name for name in (f"twin{i}" for i in range(200))}.values()  # one in each slot
 
 
-def saved_time_s(node):
-    """A node writes the file in the background, when it is new and after each step."""
-    kept = node.root / "data" / "data" / "CLOCK"
-    return int.from_bytes(kept.read_bytes()[:8], "big") / 1e6 if kept.exists() else 0
-
-
 class Site(three.Running, unittest.TestCase):
     def plan(self, count):
         self.cluster = self.serve(OPTIONS, start=False, count=count)
@@ -208,7 +202,8 @@ class Single(Site):
             node.start()
             self.send_everywhere(expire=3600)
             self.send(node, f"only{offset_s}")
-            srv.wait_for(lambda at=offset_s: abs(saved_time_s(node) - time.time() - at) < 90, what="the saved time")
+            kept = node.root / "data" / "data" / "CLOCK"    # A new node first writes it in the background.
+            srv.wait_for(lambda kept=kept: kept.exists() and kept.stat().st_size, what="the saved time")
             end()
         node.start()
         self.await_retention_pass()

@@ -74,7 +74,7 @@ static void on_save(void *user)
 {
     struct node *n = user;
 
-    wk_clocks_state(n->clocks, &n->last_time, NULL);
+    wk_clocks_state(n->clocks, &n->last_time);
 }
 
 void clock_start(struct node *n)

@@ -17,6 +17,7 @@ static struct machine {
     struct wk_clocks *clocks; /* NULL: it is down */
     struct wk_clocks_state last;
     struct wk_setbacks setbacks;
+    bool closed; /* These three are its file. */
     int64_t offset_ms;
     uint64_t paused_ms; /* which its monotonic clock has missed */
 } machines[NODES + 1];
@@ -37,6 +38,16 @@ static uint64_t read_wall_ms(void *user)
     return (uint64_t)(EPOCH_MS + (int64_t)now_ms + ((struct machine *)user)->offset_ms);
 }
 
+static void write_file(void *user, const struct wk_clocks_state *state,
+                       const struct wk_setbacks *setbacks, bool closed)
+{
+    struct machine *m = user;
+
+    m->last = *state;
+    m->setbacks = *setbacks;
+    m->closed = closed;
+}
+
 static void start(int id, int64_t offset_ms)
 {
     struct machine *m = &machines[id];
@@ -44,7 +55,10 @@ static void start(int id, int64_t offset_ms)
                                          .log = &no_log,
                                          .delay_ms = &delay_ms,
                                          .last = m->last,
-                                         .setbacks = m->setbacks };
+                                         .setbacks = m->setbacks,
+                                         .closed = m->closed,
+                                         .write = write_file,
+                                         .user = m };
 
     m->system = (struct wk_clock){ .now_us = read_now_us, .wall_ms = read_wall_ms, .user = m };
     m->offset_ms = offset_ms;
@@ -52,11 +66,16 @@ static void start(int id, int64_t offset_ms)
     wk_clocks_set_members(m->clocks, members);
 }
 
-static void stop(int id)
+static void crash(int id)
 {
-    wk_clocks_state(machines[id].clocks, &machines[id].last, &machines[id].setbacks);
     wk_clocks_free(machines[id].clocks);
     machines[id].clocks = NULL;
+}
+
+static void stop(int id)
+{
+    wk_clocks_store(machines[id].clocks, true);
+    crash(id);
 }
 
 static void begin(uint32_t count)
@@ -406,6 +425,25 @@ static void a_start_with_clocks_behind_shortens_no_life(void **state)
     }
 }
 
+/* No periodic save comes between the step and the crash.  With a delay, the time is held back. */
+static void a_crash_after_a_step_back_shortens_no_life(void **state)
+{
+    for (int i = 0; i < 4; i++) {
+        begin(1);
+        delay_ms = i % 2 ? DAY_MS : 0;
+        start(1, 0);
+        stop(1);
+        now_ms += 10 * DAY_MS;
+        start(1, -365 * DAY_MS);
+        now_ms += i / 2 ? WK_CLOCKS_SAVE_MS : 0;
+        const struct message early = store();
+        crash(1);
+        start(1, 0);
+        assert_in_range(gain(1, early), 0, 1000);
+        end(state);
+    }
+}
+
 static void stamps_of_a_clock_that_was_ahead_age_from_its_correction(void **state)
 {
     (void)state;
@@ -454,6 +492,7 @@ int main(void)
         cmocka_unit_test_teardown(a_majority_is_followed_far_back_after_an_hour, end),
         cmocka_unit_test_teardown(steps_back_shorten_no_life, end),
         cmocka_unit_test_teardown(a_start_with_clocks_behind_shortens_no_life, end),
+        cmocka_unit_test_teardown(a_crash_after_a_step_back_shortens_no_life, end),
         cmocka_unit_test_teardown(stamps_of_a_clock_that_was_ahead_age_from_its_correction, end),
         cmocka_unit_test_teardown(damaged_answers_do_not_count, end),
     };

@@ -173,6 +173,6 @@ THIRD_outbound := curl/* event2/* nghttp2/* openssl/* protobuf-c/* *.pb-c.h jans
 THIRD_remote := sys/param.h
 THIRD_registry := jansson.h zookeeper/*
 THIRD_plugin := event2/* openssl/evp.h *.pb-c.h jansson.h
-THIRD_http := curl/* event2/* openssl/* jansson.h fnmatch.h sys/sendfile.h
+THIRD_http := curl/* event2/* openssl/* jansson.h fnmatch.h sys/sendfile.h zlib.h
 THIRD_fulltext := jansson.h sqlite3.h
 THIRD_service := jansson.h

@@ -17,7 +17,7 @@ from generated import FOLDER, ROOT, anchor, page, table, write_or_check
 
 Table = dict[str, Any]
 # How lib spells the type of an event where it makes or filters one.
-EVENT_TYPE = (r'(?:e->type, (?:wk_str|WK_LIT)\(|\.type = WK_LIT\(|#define WK_HINTS_\w+ )"([\w.]+)"'
+EVENT_TYPE = (r'(?:e->type, (?:wk_str|WK_LIT)\(|\.type = WK_LIT\(|#define WK_(?:HINTS_|REQUEST|RESPONSE)\w* )"([\w.]+)"'
               r'|"(stream\.\w+)", IM_EVENT_')
 
 

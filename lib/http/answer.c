@@ -147,7 +147,7 @@ static void answer_send_reply(struct wk_req *r, int status, const char *fields,
     struct wk_jsonbuf *head = &r->thread->head;
     struct wk_http_conn *c = r->conn;
 
-    if (!wk_reading_take_response(r, c ? body->n : 0)) {
+    if (!wk_reading_take_response(r, c || r->exchange ? body->n : 0)) {
         wk_jsonbuf_fini(body);
         return;
     }
@@ -155,6 +155,8 @@ static void answer_send_reply(struct wk_req *r, int status, const char *fields,
     wk_http_count(r, status, body->n);
     if (r->actor || r->relayed)
         r->thread->http->middleware->ended(r, status, body);
+    if (r->exchange)
+        r->thread->http->client_api->exchanges->answer(r, status, body);
     if (!c) {
         wk_jsonbuf_fini(body);
         return;

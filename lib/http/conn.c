@@ -2,7 +2,6 @@
 
 #include "base/clock.h"
 #include "base/error.h"
-#include "base/logger.h"
 #include "base/mem.h"
 #include "http/answer.h"
 #include "http/auth/auth.h"
@@ -132,14 +131,8 @@ static void conn_refuse_head(struct wk_http_conn *c, int status);
 /* Ends a connection without a response.  If one is cut off, the log says so, once a second. */
 static void conn_cut(struct wk_http_conn *c, const char *reason)
 {
-    struct wk_http_thread *t = conn_thread_of(c);
-
-    if (c->phase == WRITING && t->cut_logged_s != t->now_s + 1) {
-        t->cut_logged_s = t->now_s + 1;
-        wk_service_logf(t->http->host.log, WKIM_LOG_WARN, "http_response_cut",
-                        "address=%s unsent=%zu reason=\"%s\"", c->peer.text,
-                        wk_output_length(&c->out), reason);
-    }
+    if (c->phase == WRITING)
+        wk_output_log_cut(conn_thread_of(c), c->peer.text, wk_output_length(&c->out), reason);
     conn_close(c);
 }
 
@@ -256,9 +249,8 @@ static void conn_sweep_writers(struct wk_http_thread *t)
         if (c->phase != WRITING ||
             !wk_output_is_stalled(&c->out, c->fd, t->now_s, t->http->opt.request_s))
             continue;
-        conn_count(&t->http->late);
-        conn_count(&t->http->stalled);
-        conn_cut(c, "the client has stopped reading");
+        wk_output_count_stall(t->http);
+        conn_cut(c, WK_OUTPUT_STALLED);
     }
 }
 

@@ -6,6 +6,7 @@
 #include "http/auth/auth.h"
 #include "http/metrics/history.h"
 #include "http/client/client.h"
+#include "http/client/tunnel.h"
 #include "http/conn.h"
 #include "http/listen.h"
 #include "http/memory.h"
@@ -182,6 +183,7 @@ static void http_on_second(evutil_socket_t fd, short what, void *arg)
     (void)fd;
     (void)what;
     wk_conn_sweep(arg);
+    wk_client_tunnel_sweep(arg);
 }
 
 static int http_open_listener(struct wk_http_thread *t, enum wk_http_side side, const char *address,
@@ -260,6 +262,7 @@ static int http_thread_init(struct wk_http_thread *t, struct wk_http *h, int fir
 {
     t->http = h;
     TAILQ_INIT(&t->conns);
+    wk_list_init(&t->unfetched);
     wk_fair_init(&t->turns[0], 0);
     wk_fair_init(&t->turns[1], 0);
     STAILQ_INIT(&t->pages);
@@ -320,6 +323,7 @@ static void http_thread_fini(struct wk_http_thread *t)
     wkim_queue_free(t->readings.queue);
     wk_work_drop(&t->done.list);
     wk_conn_free_all(t);
+    wk_client_tunnel_free_all(t);
     while (t->reqs)
         wk_req_drop(t->reqs);
     wk_req_free_spare(t);
@@ -418,6 +422,7 @@ int wk_http_start(struct wk_http **out, wkim_node *node, const wkim_config *cfg,
         return rc;
     }
     wkim_node_set_report(node, wk_status_report, h);
+    wk_client_tunnel_open(h);
     *out = h;
     return WKIM_OK;
 }
@@ -477,6 +482,7 @@ void wk_http_stop(struct wk_http *h)
             pthread_join(h->threads[i].id, NULL);
     }
     wkim_node_set_report(h->node, NULL, NULL);
+    wk_client_tunnel_close(h);
     wk_probe_stop(h->probe);
     /* The workers use memory of requests, so they end first. */
     wk_workers_stop(&h->workers);

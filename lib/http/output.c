@@ -10,7 +10,9 @@
 #include <event2/buffer.h>
 #include <sys/ioctl.h>
 
+#include "base/logger.h"
 #include "base/mem.h"
+#include "http/server.h"
 #include "quota/pool.h"
 
 size_t wk_output_length(const struct wk_output *o)
@@ -100,4 +102,20 @@ void wk_output_fini(struct wk_output *o)
 {
     if (o->buffer)
         evbuffer_free(o->buffer);
+}
+
+void wk_output_count_stall(struct wk_http *h)
+{
+    atomic_fetch_add_explicit(&h->late, 1, memory_order_relaxed);
+    atomic_fetch_add_explicit(&h->stalled, 1, memory_order_relaxed);
+}
+
+void wk_output_log_cut(struct wk_http_thread *t, const char *address, size_t unsent,
+                       const char *reason)
+{
+    if (t->cut_logged_s == t->now_s + 1)
+        return;
+    t->cut_logged_s = t->now_s + 1;
+    wk_service_logf(t->http->host.log, WKIM_LOG_WARN, "http_response_cut",
+                    "address=%s unsent=%zu reason=\"%s\"", address, unsent, reason);
 }

@@ -27,4 +27,10 @@ void wk_output_watch(struct wk_output *o, int fd, uint32_t now_s);
 bool wk_output_is_stalled(struct wk_output *o, int fd, uint32_t now_s, uint32_t limit_s);
 void wk_output_fini(struct wk_output *o); /* the caller gives the holding back */
 
+#define WK_OUTPUT_STALLED "the client has stopped reading"
+void wk_output_count_stall(struct wk_http *h);
+/* Logs that a response was cut off, once a second at most. */
+void wk_output_log_cut(struct wk_http_thread *t, const char *address, size_t unsent,
+                       const char *reason);
+
 #endif

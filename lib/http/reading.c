@@ -240,7 +240,7 @@ static bool reading_consider(struct wk_req *r)
     struct wk_reading *g = &r->reading;
     const size_t most = (size_t)t->http->opt.reads_max / NEED_DIVISOR;
     const size_t needed = g->needed < most ? g->needed : most;
-    const bool is_gone = !r->conn && !r->relayed;
+    const bool is_gone = !wk_req_has_client(r) && !r->relayed;
     const bool is_late = t->now_s - g->since_s > WAIT_TIMEOUTS * t->http->opt.request_s;
     const bool gets_permit = !is_gone && reading_has_free_permit(r) && reading_fits(r, needed);
 

@@ -1,6 +1,7 @@
 #include "http/render.h"
 
 #include "http/answer.h"
+#include "http/client/client.h"
 
 #include <wkim/conversation.h>
 #include <wkim/message.h>
@@ -105,7 +106,7 @@ void wk_render(struct wk_http_call *c, const wkim_reply *reply, wk_render_fn *re
 
     wk_jsonbuf_init(&b);
     b.max = wk_answer_bytes_max(c->req);
-    if (c->req->conn) { /* else nobody will read it */
+    if (wk_req_has_client(c->req)) { /* else nobody will read it */
         if (render_hand_over(c, render, then))
             return;
         render(&b, c, reply);

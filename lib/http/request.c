@@ -76,6 +76,8 @@ static void request_free(struct wk_req *r)
 
     if (!has_response && (r->actor || r->relayed))
         r->thread->http->middleware->ended(r, 0, NULL);
+    if (r->exchange)
+        r->thread->http->client_api->exchanges->end(r->exchange);
     if (r->started)
         request_leave(r);
     wk_req_reset(r, 0);
@@ -130,7 +132,7 @@ int wk_req_after(struct wk_req *r, uint64_t pause_us, void (*then)(struct wk_req
     const struct timeval pause = { (time_t)(pause_us / 1000000),
                                    (suseconds_t)(pause_us % 1000000) };
 
-    if (!r->conn || r->thread->stopping)
+    if (!wk_req_has_client(r) || r->thread->stopping)
         return 0;
     if (!r->timer)
         r->timer = evtimer_new(r->thread->base, request_on_timer, r);
@@ -484,7 +486,7 @@ void wk_req_resume(struct wk_req *r)
 {
     if (r->reading.state == WK_READING_PERMITTED)
         request_run(r);
-    else if (r->conn || r->relayed)
+    else if (wk_req_has_client(r) || r->relayed)
         request_refuse_read(r);
     else
         r->answered = 1; /* nobody is there */

@@ -102,6 +102,7 @@ struct wk_http_thread {
     STAILQ_HEAD(, wk_req) pages; /* of these, those that wait for their turn */
     int64_t n_pages;
     struct event *page_event;
+    struct wk_list unfetched; /* responses on WebSockets that have pieces left, client/tunnel.c */
     TAILQ_HEAD(, wk_http_conn) conns;
     /* Of these, strangers whose sockets are ready: before their first read, and behind it. */
     struct wk_fair turns[2];

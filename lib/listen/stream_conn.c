@@ -464,10 +464,12 @@ static int conn_open_session(struct wk_stream *c, const struct wk_ws_request *r)
 
     opt.transport_bytes += c->compression.window_bits ? WK_WS_INFLATE_BYTES : 0;
     wk_stream_remote(s->trust, c, r, remote);
-    conn_clear(&c->in); /* it may hold the request */
     (void)event_del(&c->timer);
     if (wkim_session_open(&c->session, s->node, &opt) != WKIM_OK)
         return conn_finish(c, CLOSE_GOING_AWAY, WK_STREAM_END_NOW);
+    if (r)
+        wk_tunnel_consider(s->node, c->session, r->head);
+    conn_clear(&c->in); /* it may hold the request */
     conn_leave_pool(c);
     c->at = WK_STREAM_OPEN;
     return 0;

@@ -113,6 +113,7 @@ static int node_new(wkim_node **out, const wkim_config *cfg, wkim_error *err)
     pthread_mutex_init(&n->api_lock, NULL);
     int limits_rc = wk_limits_init(&n->limits, cfg);
     pthread_mutex_init(&n->report_lock, NULL);
+    pthread_rwlock_init(&n->tunnel.lock, NULL);
     pthread_mutex_init(&n->metrics_lock, NULL);
     pthread_mutex_init(&n->s3_lock, NULL);
     node_read_settings(n, cfg);
@@ -705,6 +706,7 @@ void wkim_node_free(wkim_node *n)
     wk_audit_fini(&n->audit);
     pthread_mutex_destroy(&n->api_lock);
     pthread_mutex_destroy(&n->report_lock);
+    pthread_rwlock_destroy(&n->tunnel.lock);
     pthread_mutex_destroy(&n->metrics_lock);
     pthread_mutex_destroy(&n->s3_lock);
     wk_free(n);

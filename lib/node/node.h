@@ -340,6 +340,11 @@ struct wkim_node {
     wkim_report_fn report;
     void *report_user;
     struct { wk_relay_fn fn; void *user; } relay[WK_RELAY_SERVICES]; /* under report_lock */
+    struct {
+        pthread_rwlock_t lock; /* It is held while the server is called. */
+        const struct wk_tunnel_server *server;
+        void *user;
+    } tunnel; /* tunnel.h */
     struct wk_control *control;    /* as links */
     struct wk_retention *retention; /* likewise */
     struct wk_compare *compare;     /* likewise */

@@ -20,6 +20,8 @@ bool wk_hints_parse(const struct wk_event *e, uint8_t *wanted)
                                                                    : WK_HINTS_PLAIN;
     if (json_is_true(value) && json_is_true(json_object_get(root, "positions")))
         *wanted |= WK_HINTS_POSITIONS;
+    if (valid && json_is_true(json_object_get(root, "requests")))
+        *wanted |= WK_HINTS_REQUESTS;
     json_decref(root);
     return valid;
 }
@@ -57,7 +59,7 @@ bool wk_hints_admit(struct wk_event *e, uint8_t wanted, const struct wk_shown *s
     const bool wants_positions = wanted & WK_HINTS_POSITIONS;
     struct wk_target target;
 
-    wanted &= (uint8_t)~WK_HINTS_POSITIONS;
+    wanted &= (uint8_t)~(WK_HINTS_POSITIONS | WK_HINTS_REQUESTS);
     if (wk_hints_target(e, &target)) {
         const bool page_follows = target.audience == WK_TO_ALL && wk_shown_has(shown, &target);
 

@@ -19,6 +19,8 @@
 enum wk_hints_wanted { WK_HINTS_OFF, WK_HINTS_PLAIN, WK_HINTS_WITH_CHANGES };
 /* A flag beside these: the connection wants the ids that begin with WK_HINT_READ. */
 #define WK_HINTS_POSITIONS 0x80
+/* Another flag: the connection asks whether it may send requests (requests.h). */
+#define WK_HINTS_REQUESTS 0x40
 
 /* True if `e` is a valid WK_HINTS_ENABLE event; only then is *wanted set. */
 bool wk_hints_parse(const struct wk_event *e, uint8_t *wanted);

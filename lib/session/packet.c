@@ -2,6 +2,7 @@
 #include "session/state.h"
 #include "base/error.h"
 #include "proto/hints.h"
+#include "proto/requests.h"
 #include <stdio.h>
 
 static int packet_on_ping(struct wk_session *s, bool has_id, wkim_slice id)
@@ -48,10 +49,33 @@ static int packet_on_show(struct wk_session *s, const struct wk_event *e)
     return packet_answer_event(s, e, wk_str(WK_HINTS_SHOWN), wk_str(answer));
 }
 
+static int packet_on_request(struct wk_session *s, const struct wk_event *e)
+{
+    struct wk_client_request request;
+
+    if (!wk_client_request_parse(&request, e))
+        return packet_answer_event(s, e, WK_LIT(WK_RESPONSE), WK_RESPONSE_BARE(400));
+    if (e->data.n > WK_REQUEST_BYTES_MAX || !s->ev->on_request(s->user, e->id, &request))
+        return packet_answer_event(s, e, WK_LIT(WK_RESPONSE), WK_RESPONSE_USE_HTTP);
+    return WKIM_OK;
+}
+
+/* The offer comes before WK_HINTS_READY, which therefore tells the client that none will come. */
+static int packet_on_enable(struct wk_session *s, const struct wk_event *e, bool knows_requests)
+{
+    int rc = WKIM_OK;
+
+    if (knows_requests && s->hints & WK_HINTS_REQUESTS && s->ev->takes_requests(s->user))
+        rc = packet_answer_event(s, e, WK_LIT(WK_REQUESTS_READY), WK_LIT("{}"));
+    return rc ? rc : packet_answer_event(s, e, wk_str(WK_HINTS_READY), e->data);
+}
+
 /* Every EVENT counts against the frame limit, because a client needs only a few. */
 static int packet_on_event(struct wk_session *s, const struct wk_event *e)
 {
     const bool shows = wk_slice_eq(e->type, wk_str(WK_HINTS_SHOW));
+    const bool knows_requests = s->wire == WK_WIRE_BINARY && s->ev->on_request &&
+                                wk_packet_understood(WK_PACKET_EVENT, s->version);
 
     if (s->ev->on_useless)
         s->ev->on_useless(s->user, shows ? e->data.n : 0);
@@ -59,9 +83,12 @@ static int packet_on_event(struct wk_session *s, const struct wk_event *e)
         return WKIM_OK;
     if (shows)
         return packet_on_show(s, e);
-    if (!wk_hints_parse(e, &s->hints))
-        return WKIM_OK;
-    return packet_answer_event(s, e, wk_str(WK_HINTS_READY), e->data);
+    if (knows_requests && wk_slice_eq(e->type, WK_LIT(WK_REQUEST)))
+        return packet_on_request(s, e);
+    if (knows_requests && wk_slice_eq(e->type, WK_LIT(WK_REQUEST_MORE)) && e->id.n &&
+        e->id.n <= WK_REQUEST_ID_BYTES_MAX)
+        (void)s->ev->on_request(s->user, e->id, NULL);
+    return wk_hints_parse(e, &s->hints) ? packet_on_enable(s, e, knows_requests) : WKIM_OK;
 }
 
 int wk_session_dispatch(struct wk_session *s, const struct wk_packet *p, bool has_id,

@@ -12,6 +12,7 @@
 #include "proto/packet.h"
 #include "proto/record.h"
 
+struct wk_client_request;
 struct wk_session;
 struct wk_sealer;
 
@@ -38,6 +39,11 @@ struct wk_session_events {
     /* A SUB, as its answer will repeat it.  Returns the reason, or 0 if wk_session_suback follows
      * later; further SUBs wait for that. */
     uint8_t (*on_sub)(void *user, const struct wk_suback *sub);
+    /* Whether the client is told that it may send requests (proto/requests.h). */
+    bool (*takes_requests)(void *user);
+    /* A request, or with NULL the wish for the next piece of its response.  After false, the client
+     * is told to send the request over HTTP. */
+    bool (*on_request)(void *user, wkim_slice id, const struct wk_client_request *request);
 };
 
 enum wk_session_state {

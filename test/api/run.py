@@ -65,6 +65,7 @@ SUITES = [
     ("test_visibility", ["Coverage", "LiveEvents"], [], 300),
     ("test_long_lists", None, [], 300),
     ("test_reminders", None, [], 300),
+    ("test_socket_requests", ["BothWays"], [], 300),
     ("test_pins", None, [], 300),
     ("test_polls", None, [], 300),
     ("test_readers", None, [], 300),

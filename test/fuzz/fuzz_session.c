@@ -5,6 +5,7 @@
 #include "base/limits.h"
 #include "proto/codec.h"
 #include "proto/jsonrpc.h"
+#include "proto/requests.h"
 #include "session/session.h"
 
 struct user {
@@ -56,6 +57,20 @@ static void on_close(void *u, int code, const char *text)
     WK_ASSERT(((struct user *)u)->closes++ == 0);
 }
 
+static bool takes_requests(void *u)
+{
+    return ((const struct user *)u)->later;
+}
+
+/* The target and the token go into the head of an HTTP request. */
+static bool on_request(void *u, wkim_slice id, const struct wk_client_request *r)
+{
+    WK_ASSERT(id.n && id.n <= WK_REQUEST_ID_BYTES_MAX);
+    WK_ASSERT(!r || (r->target.p[0] == '/' && !wk_slice_has_any(r->target, " \n") &&
+                     !wk_slice_has_any(r->token, "\n") && r->body.n < WK_REQUEST_BYTES_MAX));
+    return takes_requests(u);
+}
+
 static void drain(struct user *u)
 {
     wkim_slice frame;
@@ -94,6 +109,8 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
         .on_send = on_send,
         .on_send_refused = on_send_refused,
         .on_close = on_close,
+        .takes_requests = takes_requests,
+        .on_request = on_request,
     };
     static struct wk_crypto *crypto;
     if (size < 2 || (!crypto && wk_crypto_new(&crypto)))

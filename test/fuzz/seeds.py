@@ -183,7 +183,16 @@ def mirror_json():
             {"true", "false", "null", "\\x5Cud800", "==", "18446744073709551615"})
 
 
-MAKERS = {"fuzz_bundle": bundle, "fuzz_http_head": http_head, "fuzz_plugin_wire": plugin_wire,
+def session():
+    """Logged-in sessions of version 5 that ask for the offer, send a request and ask for its next piece."""
+    events = [(b"message_updates.enable", b'{"enabled":true,"requests":true}'), (b"request", b"GET /room/info?a=b\ntoken\n"),
+              (b"request", b"POST /profiles deflate\ntoken\n{}"), (b"request.more", b"")]
+    bodies = [b"\0\1i" + struct.pack(">H", len(kind)) + kind + bytes(8) + data for kind, data in events]
+    frames = b"".join(bytes([0xC0, len(body)]) + body for body in bodies)
+    return [bytes([5 << 5 | options, 255]) + frames for options in (4, 12)], set()
+
+
+MAKERS = {"fuzz_session": session, "fuzz_bundle": bundle, "fuzz_http_head": http_head, "fuzz_plugin_wire": plugin_wire,
           "fuzz_ws_inflate": ws_inflate, "fuzz_mirror_json": mirror_json,
           "fuzz_foreign": foreign, "fuzz_members": members, "fuzz_apply": apply, "fuzz_peer": peer, "fuzz_ws": ws, "fuzz_grpc": grpc,
           "fuzz_http_body": http_body, "fuzz_jwt": jwt, "fuzz_config_file": config_file}

@@ -217,7 +217,7 @@ static void list_on(struct wk_http_call *c, const wkim_reply *reply)
 
     if (s->out.too_long)
         wk_answer_problem(r, 413, WK_JSON_TYPE, TOO_LONG, NULL);
-    else if (more && !s->paged && !s->out.failed && r->conn)
+    else if (more && !s->paged && !s->out.failed && wk_req_has_client(r))
         list_read_more(r, s, cursor);
     else
         list_finish(r, s, cursor, more);

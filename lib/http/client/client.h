@@ -7,6 +7,14 @@
 #include "http/request.h"
 #include "quota/rates.h"
 
+/* This is how answer.c and request.c reach the exchange of a request (tunnel.h). */
+struct wk_exchange_ops {
+    /* Takes the body, the request's holding and its exchange. */
+    void (*answer)(struct wk_req *r, int status, struct wk_jsonbuf *body);
+    bool (*is_awaited)(const struct wk_exchange *x); /* Its socket is still open. */
+    void (*end)(struct wk_exchange *x);              /* Its request ends without a response. */
+};
+
 struct wk_client_api {
     /* For request.c.  `admit` judges the head; what it does not answer goes on to `handle`. */
     void (*admit)(struct wk_req *r);
@@ -18,6 +26,7 @@ struct wk_client_api {
     bool (*takes_websocket)(const struct wk_http_listener *l, int fd);
     /* For http.c: takes the place of c->then while the request has an attempt. */
     void (*on_attempt)(struct wk_http_call *c, const wkim_reply *reply);
+    const struct wk_exchange_ops *exchanges;
     wkim_config *config;          /* owned */
     struct wk_accepted *accepted; /* owned */
     struct wk_rates rates;
@@ -38,12 +47,21 @@ static inline bool wk_req_is_client(const struct wk_req *r)
     return r->listener->side == WK_SIDE_CLIENT;
 }
 
+/* Whether a client of this node still waits for the response, over HTTP or on its WebSocket. */
+static inline bool wk_req_has_client(const struct wk_req *r)
+{
+    return r->conn ||
+           (r->exchange && r->thread->http->client_api->exchanges->is_awaited(r->exchange));
+}
+
 /* members.c: whether the query of a member list has include_profiles. */
 bool wk_members_want_profiles(struct wk_req *r);
 /* cors.c: adds the CORS headers for the response.  False: the origin is not allowed. */
 bool wk_client_cors(struct wk_req *r);
 bool wk_client_cors_for_files(struct wk_req *r); /* the same for transfer/admit.c */
 bool wk_client_lists_origin(struct wk_req *r);   /* clientApi.origins has the request's */
+/* cors.c: whether the page that opens a WebSocket, if any, may call the client API.  Any thread. */
+bool wk_client_allows_socket(const struct wk_http *h, const struct wk_head *upgrade);
 /* page.c: the chat page that apps embed.  Its requests have no credentials. */
 bool wk_page_is_wanted(const struct wk_req *r);
 void wk_page_answer(struct wk_req *r);
@@ -53,7 +71,7 @@ void wk_demo_put_features(struct wk_req *r, struct wk_jsonbuf *b);
 struct wk_client_row {
     const char *path;
     void (*handler)(struct wk_req *r), (*rule)(struct wk_req *r);
-    bool short_path, publishes;
+    bool short_path, publishes, http_only;
 };
 const struct wk_client_row *wk_client_row_of(const struct wk_req *r);
 /* restrict.c: rewrites the body of an authenticated request, and runs the handler. */

@@ -7,23 +7,24 @@
 
 #include "config/config.h"
 #include "http/answer.h"
+#include "http/auth/origin.h"
 #include "http/text.h"
 
-/* Whether the page came from the demo port of the host that it is calling. */
-static bool cors_is_demo(struct wk_req *r, const char *origin)
+#define NAME_BYTES 320 /* This holds a scheme, the longest name of a host, and a port. */
+
+/* Whether the page came from that listener of the host that it is calling. */
+static bool cors_is_from(const char *listener, const char *origin, const char *host)
 {
-    const char *port = strrchr(wk_req_options(r)->demo_addr, ':'), *page, *called;
+    const char *port = strrchr(listener, ':'), *page, *called;
     const size_t n = wk_config_url_host(origin, &page);
 
     return port && wk_text_ends(wk_str(origin), port) &&
-           wk_config_url_host(wk_req_field(r, "Host"), &called) == n &&
-           strncasecmp(page, called, n) == 0;
+           wk_config_url_host(host, &called) == n && strncasecmp(page, called, n) == 0;
 }
 
-bool wk_client_lists_origin(struct wk_req *r)
+static bool cors_lists(const struct wk_http *h, const char *origin)
 {
-    const char *origin = wk_req_field(r, "Origin");
-    const wkim_config *cfg = r->thread->http->client_api->config;
+    const wkim_config *cfg = h->client_api->config;
     const char *item;
 
     for (size_t i = 0; i < wkim_config_list(cfg, "clientApi.origins", i, &item); i++) {
@@ -31,6 +32,37 @@ bool wk_client_lists_origin(struct wk_req *r)
             return true;
     }
     return false;
+}
+
+bool wk_client_lists_origin(struct wk_req *r)
+{
+    return cors_lists(r->thread->http, wk_req_field(r, "Origin"));
+}
+
+static bool cors_allows(const struct wk_http *h, const char *origin, const char *host)
+{
+    return cors_lists(h, origin) || cors_is_from(h->opt.demo_addr, origin, host);
+}
+
+static void cors_copy_field(char out[NAME_BYTES], const struct wk_head *head, const char *name)
+{
+    const wkim_slice value = wk_head_field(head, name);
+
+    (void)snprintf(out, NAME_BYTES, "%.*s", (int)value.n, value.n ? (const char *)value.p : "");
+}
+
+/* Browsers let any page open a WebSocket, so the node makes the check of a preflight itself.  Pages
+ * of the client API's own origin need none.  Behind a proxy, that is the socket's origin too. */
+bool wk_client_allows_socket(const struct wk_http *h, const struct wk_head *upgrade)
+{
+    char origin[NAME_BYTES], host[NAME_BYTES];
+
+    if (wk_origin_is_own(upgrade))
+        return true;
+    cors_copy_field(origin, upgrade, "Origin");
+    cors_copy_field(host, upgrade, "Host");
+    return cors_allows(h, origin, host) ||
+           cors_is_from(wkim_config_get(h->client_api->config, "clientApi.addr"), origin, host);
 }
 
 /* Only the token grants access, so an allowed page may add any header, as tracing libraries do. */
@@ -46,7 +78,7 @@ static bool cors_answer(struct wk_req *r, const char *methods, const char *expos
 {
     const char *origin = wk_req_field(r, "Origin");
 
-    if (!*origin || !(wk_client_lists_origin(r) || cors_is_demo(r, origin)))
+    if (!*origin || !cors_allows(r->thread->http, origin, wk_req_field(r, "Host")))
         return false;
     wk_answer_field(r, "Access-Control-Allow-Origin", origin);
     if (!wk_text_equal(r->head.method, "OPTIONS")) {

@@ -78,15 +78,17 @@ static void gate_admit_call(struct wk_req *r)
         wk_answer_coded(r, 403, "forbidden", "the origin is not in clientApi.origins");
     else if (!r->route)
         wk_answer_coded(r, 404, "not_found", "the client API has no such route");
+    else if (r->exchange && wk_client_row_of(r)->http_only)
+        wk_answer_coded(r, 421, "invalid_request", "this route is served only over HTTP");
     else if (!gate_refuse_busy(r, WK_CLASS_USER))
         gate_read_user(r);
 }
 
 static void gate_admit(struct wk_req *r)
 {
-    if (wk_transfer_is_wanted(r))
+    if (!r->exchange && wk_transfer_is_wanted(r))
         wk_transfer_admit(r);
-    else if (!wk_page_is_wanted(r))
+    else if (r->exchange || !wk_page_is_wanted(r))
         gate_admit_call(r);
     else if (!gate_refuse_busy(r, WK_CLASS_VISITOR))
         wk_page_answer(r);

@@ -389,6 +389,8 @@ static const struct wk_session_events session_events = {
     .on_close = conn_on_close,
     .on_useless = conn_on_useless,
     .on_sub = conn_on_sub,
+    .takes_requests = wk_conn_takes_requests,
+    .on_request = wk_conn_on_request,
 };
 
 int wk_conn_new(struct wk_conn **out, struct wkim_node *n, const struct wk_transport_ops *tr,

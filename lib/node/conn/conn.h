@@ -186,6 +186,10 @@ void wk_conn_resume(struct wk_conn *c); /* it is paused, and its turn has come *
 /* push.c */
 extern const struct im_conn_ops wk_conn_im_ops;
 
+/* tunnel.c */
+bool wk_conn_takes_requests(void *conn);
+bool wk_conn_on_request(void *conn, wkim_slice id, const struct wk_client_request *request);
+
 /* socket.c */
 void wk_conn_pace(struct wk_timer *t);
 void wk_conn_order(struct wk_timer *t);

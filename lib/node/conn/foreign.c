@@ -2,52 +2,11 @@
  *
  * Input and output lie in two buffers under one short lock; one notification per direction is under
  * way at most, so neither side can be flooded with posts. */
-#include "node/conn/conn.h"
-#include <pthread.h>
+#include "node/conn/foreign.h"
 #include "base/limits.h"
 #include "node/notice.h"
 
-#define OUT_BYTES_MAX 4194304u
 #define TRANSPORT_BYTES_MAX 1048576u
-
-struct wkim_session {
-    pthread_mutex_t lock;
-    _Atomic uint32_t refs;       /* transport side, shard side, notification under way */
-    struct wkim_node *node;
-    struct wk_conn *conn;        /* shard side; NULL once it closed */
-    struct wk_shard *shard;      /* where conn lives */
-    void (*on_ready)(void *user);
-    void *user;
-    struct wk_notice *notice;    /* which on_ready raises, if there is a queue */
-    struct wk_buf in, out;       /* out: u32 length, u8 text, frame ... */
-    const struct wk_quota *quota; /* of conn, at its last flush */
-    uint32_t in_max;
-    struct wk_buf current;       /* transport side: frames being drained */
-    size_t current_at;
-    uint64_t drained;            /* transport side: bytes of all frames so far */
-    _Atomic uint64_t written;    /* of these; all, unless the transport calls wk_foreign_written */
-    bool tells_written;
-    _Atomic bool began_binary;   /* wk_foreign_begins_binary */
-    size_t draining;             /* bytes of current, under the lock */
-    uint32_t in_held;            /* memory of in, counted while it is no client yet */
-    uint32_t in_queued;          /* the same for a user, beyond one piece */
-    bool posted;                 /* notification under way */
-    bool started, ended, closing, starved;
-    bool tell_drained;           /* the shard is to flush again when `out` is taken */
-    bool alive;                  /* only notes that the client is alive: no bytes were fed */
-    struct wk_post post;
-};
-
-static void foreign_unref(struct wkim_session *s)
-{
-    if (atomic_fetch_sub(&s->refs, 1) != 1)
-        return;
-    pthread_mutex_destroy(&s->lock);
-    wk_buf_fini(&s->in);
-    wk_buf_fini(&s->out);
-    wk_buf_fini(&s->current);
-    wk_free(s);
-}
 
 /* Call under the lock.  Bytes of strangers are counted as soon as they arrive. */
 static void foreign_hold_in(struct wkim_session *s)
@@ -72,23 +31,6 @@ size_t wk_foreign_read_bytes(const struct wkim_node *n, size_t most)
     const uint64_t queued = atomic_load_explicit(&n->limits.queued, memory_order_relaxed);
 
     return queued > n->limits.queued_max ? wk_quota_clamp(most, WK_INPUT_PIECE) : most;
-}
-
-/* Under the lock.  Like a socket that becomes ready, it does not end a rest of the shard. */
-static void foreign_notify_shard(struct wkim_session *s)
-{
-    if (s->posted || s->ended || !s->shard)
-        return;
-    s->posted = true;
-    atomic_fetch_add(&s->refs, 1);
-    wk_shard_post_unhurried(s->shard, &s->post);
-}
-
-static void foreign_tell_transport(struct wkim_session *s)
-{
-    void (*fn)(void *) = s->on_ready;
-    if (fn)
-        fn(s->user);
 }
 
 /* ---- shard side ------------------------------------------------------------------------------ */
@@ -119,7 +61,7 @@ static void foreign_input(struct wk_conn *c, struct wk_buf *in)
     pthread_mutex_lock(&s->lock);
     foreign_put_back(s, in);
     if (c->want_in)
-        foreign_notify_shard(s);
+        wk_foreign_notify_shard(s);
     const bool lost = s->in.oom;
     pthread_mutex_unlock(&s->lock);
     if (lost)
@@ -138,7 +80,7 @@ static void foreign_read(struct wk_conn *c)
     s->in = (struct wk_buf)WK_BUF_INIT;
     s->starved = false;
     if (s->closing && c->counted)
-        foreign_notify_shard(s); /* foreign_end looks again */
+        wk_foreign_notify_shard(s); /* foreign_end looks again */
     foreign_hold_in(s);
     atomic_fetch_add(&s->refs, 1); /* this may end c */
     pthread_mutex_unlock(&s->lock);
@@ -147,10 +89,10 @@ static void foreign_read(struct wk_conn *c)
     wk_buf_fini(&in);
     if (starved) {
         pthread_mutex_lock(&s->lock);
-        foreign_tell_transport(s);
+        wk_foreign_tell_transport(s);
         pthread_mutex_unlock(&s->lock);
     }
-    foreign_unref(s);
+    wk_foreign_unref(s);
 }
 
 /* The transport is gone.  A client's last bytes are read at the pace of its others, for as long as
@@ -190,7 +132,7 @@ static void foreign_on_post(struct wk_shard *sh, struct wk_post *p)
             s->posted = false;
         pthread_mutex_unlock(&s->lock);
         if (!arrived)
-            foreign_unref(s);
+            wk_foreign_unref(s);
         return;
     }
     s->posted = false;
@@ -212,7 +154,7 @@ static void foreign_on_post(struct wk_shard *sh, struct wk_post *p)
         if (!c->closed)
             wk_conn_wake(c);
     }
-    foreign_unref(s);
+    wk_foreign_unref(s);
 }
 
 static int foreign_flush(struct wk_conn *c)
@@ -225,17 +167,18 @@ static int foreign_flush(struct wk_conn *c)
     pthread_mutex_lock(&s->lock);
     if (s->closing) /* nobody will drain it */
         wk_buf_fini(&s->out);
-    while (s->out.n < OUT_BYTES_MAX && wk_session_next_frame(c->session, &frame) == 1) {
+    while (s->out.n < WK_FOREIGN_OUT_BYTES_MAX && wk_session_next_frame(c->session, &frame) == 1) {
         if (s->closing)
             continue;
         wk_buf_u32(&s->out, (uint32_t)frame.n);
-        wk_buf_u8(&s->out, wk_session_is_json(c->session));
+        wk_buf_u8(&s->out, wk_session_is_json(c->session) ? WK_FOREIGN_FRAME_TEXT
+                                                          : WK_FOREIGN_FRAME_BINARY);
         wk_buf_bytes(&s->out, frame.p, frame.n);
         any = true;
         c->out_bytes += frame.n;
         wk_count(&wk_node_shard(c->node, c->shard)->count.out_bytes, frame.n);
     }
-    if (s->out.oom)
+    if (s->out.oom || s->overrun)
         rc = WKIM_EIO;
     else if (wk_session_out(c->session).n) {
         s->tell_drained = true; /* drain asks for more */
@@ -245,7 +188,7 @@ static int foreign_flush(struct wk_conn *c)
     c->passed_on = (uint32_t)(s->out.cap + s->draining + (c->quota->shed_first ? s->in.cap : 0));
     s->tell_drained |= c->passed_on > WK_MEMORY_LITTLE; /* or it stays counted when it is gone */
     if (any)
-        foreign_tell_transport(s);
+        wk_foreign_tell_transport(s);
     pthread_mutex_unlock(&s->lock);
     return rc;
 }
@@ -276,7 +219,7 @@ static void foreign_want_input(struct wk_conn *c, bool on)
         foreign_hold_in(s);
     }
     if (s->in.n || s->starved || s->closing)
-        foreign_notify_shard(s);
+        wk_foreign_notify_shard(s);
     pthread_mutex_unlock(&s->lock);
 }
 
@@ -297,7 +240,7 @@ static int foreign_attach(struct wk_conn *c)
     pthread_mutex_lock(&s->lock);
     s->shard = c->shard;
     if (s->in.n || s->closing || s->starved || s->tell_drained)
-        foreign_notify_shard(s);
+        wk_foreign_notify_shard(s);
     pthread_mutex_unlock(&s->lock);
     return WKIM_OK;
 }
@@ -313,9 +256,9 @@ static void foreign_close(struct wk_conn *c)
     if (c->why == WK_CLOSE_MEMORY)
         wk_buf_fini(&s->out);
     foreign_hold_in(s);
-    foreign_tell_transport(s);
+    wk_foreign_tell_transport(s);
     pthread_mutex_unlock(&s->lock);
-    foreign_unref(s);
+    wk_foreign_unref(s);
 }
 
 static const struct wk_transport_ops foreign_ops = {
@@ -376,7 +319,7 @@ int wkim_session_open(wkim_session **out, wkim_node *n, const wkim_session_optio
     s->shard = s->conn->shard = &n->shards[i];
     atomic_fetch_add(&n->connections, 1);
     pthread_mutex_lock(&s->lock);
-    foreign_notify_shard(s);
+    wk_foreign_notify_shard(s);
     pthread_mutex_unlock(&s->lock);
     *out = s;
     return WKIM_OK;
@@ -400,7 +343,7 @@ int wkim_session_feed(wkim_session *s, const void *p, size_t n)
         wk_buf_bytes(&s->in, p, n);
         foreign_hold_in(s);
         s->alive |= n == 0;
-        foreign_notify_shard(s);
+        wk_foreign_notify_shard(s);
     }
     pthread_mutex_unlock(&s->lock);
     if (rc != WKIM_OK)
@@ -425,7 +368,7 @@ int wkim_session_drain(wkim_session *s, wkim_slice *out, int *text)
         bool ended = s->ended;
         if (s->tell_drained) {
             s->tell_drained = false;
-            foreign_notify_shard(s);
+            wk_foreign_notify_shard(s);
         }
         pthread_mutex_unlock(&s->lock);
         if (s->current.n == 0)
@@ -434,14 +377,15 @@ int wkim_session_drain(wkim_session *s, wkim_slice *out, int *text)
     struct wk_cursor c =
         wk_cursor(wk_slice(s->current.p + s->current_at, s->current.n - s->current_at));
     uint32_t n = wk_cursor_u32(&c);
-    uint8_t is_text = wk_cursor_u8(&c);
+    uint8_t kind = wk_cursor_u8(&c);
     *out = wk_cursor_bytes(&c, n);
     s->current_at = s->current.n - wk_cursor_left(&c);
-    s->drained += n;
+    if (kind != WK_FOREIGN_FRAME_OF_TUNNEL) /* out_bytes of the connection does not count those */
+        s->drained += n;
     if (!s->tells_written)
         atomic_store_explicit(&s->written, s->drained, memory_order_relaxed);
     if (text)
-        *text = is_text;
+        *text = kind == WK_FOREIGN_FRAME_TEXT;
     return 1;
 }
 
@@ -482,7 +426,7 @@ void wkim_session_close(wkim_session *s)
     s->on_ready = NULL;
     wk_notice_close(s->notice);
     s->closing = true;
-    foreign_notify_shard(s);
+    wk_foreign_notify_shard(s);
     pthread_mutex_unlock(&s->lock);
-    foreign_unref(s);
+    wk_foreign_unref(s);
 }

@@ -63,10 +63,11 @@ class AppUser(Device):
     # ---- what the user does
 
     async def sign_in(self, node: Node) -> None:
-        await self.connect(node)
+        await self.log_in(node)
         await self.post("route", "/route", None)
         self.tell("message_updates.enable", {"enabled": True, "changes": True, "positions": True})
         self.show(self.shown)
+        await self.hints_ready.wait()
         await self.catch_up(lists=True)
         await self.total()
 
@@ -222,7 +223,7 @@ class AppUser(Device):
         row, counts = self.rows[key], {"include_state": ["conversation"]} if seq != self.tips[key] else {}
         self.marks.append((key, seq))
         body = fields_of(key) | {"message_seq": seq} | ({"can_wait": True} if can_wait else {})
-        answer = await self.call("read", "/conversations/read", body | counts)
+        answer = await self.call("patient_read" if can_wait else "read", "/conversations/read", body | counts)
         self.marks.remove((key, seq))
         await self.read_to(key, seq, row, answer.get("state", {}).get("conversation"))
 

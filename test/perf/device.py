@@ -1,4 +1,4 @@
-"""One device of a user, on asyncio: an encrypted connection for messages, and another to the client API."""
+"""One device of a user, on asyncio: an encrypted connection for messages, and the client API on that or on another."""
 
 import asyncio
 import base64
@@ -15,7 +15,8 @@ from typing import Any
 
 from programs import Failed, Node
 
-import wkproto  # programs.py has put test/api on the path
+import socket_api  # programs.py has put test/api on the path
+import wkproto
 
 Json = dict[str, Any]
 TLS = ssl.SSLContext(ssl.PROTOCOL_TLS_CLIENT)
@@ -25,6 +26,7 @@ PUBLIC_KEY = base64.b64encode(wkproto.public_key(KEY))
 UPGRADE = (b"GET %b HTTP/1.1\r\nHost: 127.0.0.1\r\nUpgrade: websocket\r\nConnection: Upgrade\r\n"
            b"Sec-WebSocket-Key: MDEyMzQ1Njc4OWFiY2RlZg==\r\nSec-WebSocket-Version: 13\r\n\r\n")
 VERSION = 5
+USE_HTTP = 421
 
 
 class Unavailable(Failed):
@@ -105,13 +107,24 @@ class Device:
         self.answers: asyncio.Queue[Json] = asyncio.Queue()
         self.listener: asyncio.Task[None] | None = None
         self.writers: list[asyncio.StreamWriter] = []
+        self.socket_takes_requests = False  # It does once the node has offered that.
+        self.requests = 0
 
     @property
     def online(self) -> bool:
         return self.listener is not None and not self.listener.done()
 
     async def connect(self, node: Node) -> None:
+        await self.log_in(node)
+        await self.connect_api()
+
+    async def log_in(self, node: Node) -> None:
+        """The first request that needs HTTP opens that connection."""
         self.disconnect()
+        self.socket_takes_requests = False
+        self.hints_ready = asyncio.Event()  # An offer comes before message_updates.ready.
+        self.pieces: asyncio.Queue[Json] = asyncio.Queue()
+        self.api: tuple[asyncio.StreamReader, asyncio.StreamWriter] | None = None
         with self.times.of("login"):
             self.link, self.answers = await Link.open(node), asyncio.Queue()
             self.writers.append(self.link.writer)
@@ -121,11 +134,11 @@ class Device:
         self.turn = asyncio.Lock()  # one request at a time
         self.keys: wkproto.Keys | None = None  # derived at the first send: that takes longer than the login
         self.entrance = node
-        await self.connect_api()
 
-    async def connect_api(self) -> None:
+    async def connect_api(self) -> tuple[asyncio.StreamReader, asyncio.StreamWriter]:
         self.api = await asyncio.open_connection("127.0.0.1", self.entrance.client_api, ssl=TLS if self.entrance.API_HAS_TLS else None)
         self.writers.append(self.api[1])
+        return self.api
 
     def disconnect(self) -> None:
         if self.listener:
@@ -145,8 +158,17 @@ class Device:
                         self.news.set()
                     elif packet["type"] in ("CONNACK", "SENDACK"):
                         self.answers.put_nowait(packet)
+                    elif packet.get("event") in ("response", "response.more"):
+                        self.pieces.put_nowait(packet)
+                        continue
+                    elif packet.get("event") == "requests.ready":
+                        self.socket_takes_requests = True
+                    elif packet.get("event") == "message_updates.ready":
+                        self.hints_ready.set()
                     self.heard(packet)
-        self.answers.put_nowait({"type": "the end of the connection"})
+        for waiting in self.answers, self.pieces:
+            waiting.put_nowait({"type": "the end of the connection"})
+        self.hints_ready.set()
         self.news.set()
 
     def heard(self, packet: Json) -> None:
@@ -169,21 +191,47 @@ class Device:
         with self.times.of("send" if kind == 1 else "group_send"):
             return await self.ask(wkproto.frame(wkproto.SEND, wkproto.RED_DOT, body))
 
+    async def next_piece(self, name: str) -> Json:
+        while (packet := await self.pieces.get())["type"] == "EVENT":
+            if packet["id"] == name:
+                return packet
+        self.pieces.put_nowait(packet)  # Later requests find the end too.
+        raise EOFError
+
+    async def request_on_socket(self, method: str, path: str, text: str) -> tuple[int, bytes]:
+        self.requests += 1
+        name = str(self.requests)
+        self.link.write(socket_api.request(name, method, path, self.token, text.encode()))
+        response = socket_api.Response.begin((await self.next_piece(name))["data"])
+        while not response.is_whole:
+            self.link.write(socket_api.event("request.more", name))
+            piece = await self.next_piece(name)
+            if piece["event"] == "response":
+                response = socket_api.Response.begin(piece["data"])
+            else:
+                response.data += piece["data"]
+        return response.status, response.body
+
+    async def request_over_http(self, method: str, path: str, text: str) -> tuple[int, bytes]:
+        # A node closes an HTTP connection that has been silent for two minutes.
+        reader, writer = self.api if self.api and not self.api[0].at_eof() else await self.connect_api()
+        writer.write(f"{method} {self.entrance.API_PREFIX}{path} HTTP/1.1\r\nHost: 127.0.0.1\r\n"
+                     f"Accept-Encoding: gzip\r\nAuthorization: Bearer {self.token}\r\n"
+                     f"X-WK-Uid: {self.uid}\r\nX-WK-Device-Flag: 0\r\nContent-Type: application/json\r\n"
+                     f"Content-Length: {len(text)}\r\n\r\n{text}".encode())
+        head = await reader.readuntil(b"\r\n\r\n")
+        return int(head.split()[1]), await read_body(reader, head)
+
     async def post(self, kind: str, path: str, body: Json | None) -> Any:
         """Without a body, it is a GET."""
         method, text = ("GET", "") if body is None else ("POST", json.dumps(body))
         async with self.turn:
-            if self.api[0].at_eof():  # a node closes an HTTP connection that has been silent for two minutes
-                await self.connect_api()
-            reader, writer = self.api
             with self.times.of(kind):
-                writer.write(f"{method} {self.entrance.API_PREFIX}{path} HTTP/1.1\r\nHost: 127.0.0.1\r\n"
-                             f"Accept-Encoding: gzip\r\nAuthorization: Bearer {self.token}\r\n"
-                             f"X-WK-Uid: {self.uid}\r\nX-WK-Device-Flag: 0\r\nContent-Type: application/json\r\n"
-                             f"Content-Length: {len(text)}\r\n\r\n{text}".encode())
-                head = await reader.readuntil(b"\r\n\r\n")
-                answer = await read_body(reader, head)
-                status = int(head.split()[1])
+                status, answer = USE_HTTP, b""
+                if self.socket_takes_requests and path != "/route":
+                    status, answer = await self.request_on_socket(method, path, text)
+                if status == USE_HTTP:
+                    status, answer = await self.request_over_http(method, path, text)
                 if status != 200:
                     raise (Unavailable if status in (307, 429, 502, 503) else Failed)(f"{path}: {status} {answer[:300]!r}")
         return json.loads(answer)

@@ -6,10 +6,12 @@ import contextlib
 import functools
 import json
 import math
+import os
 import queue
 import random
 import signal
 import statistics
+import sys
 import time
 from collections.abc import Awaitable, Callable, Coroutine, Iterable, Iterator, Mapping, Sequence
 from typing import Any
@@ -39,6 +41,9 @@ SEARCH_EVERY = WRITE_EVERY = 5  # sessions for one that searches, and for one th
 WATCH_EVERY = 5  # users who stay online for one who has the active group open
 NO_REQUESTS = {"login", "send", "group_send"}
 LIMIT_S = 300  # of each step, beyond its schedule
+IN_TIME_MS = 200  # At its capacity, a node answers 99% of all requests, sends and logins within this time.
+STEP_S, STEP_FACTOR, STEPS = 18, 1.12, 6  # The search for the capacity tries each rate for so long.
+SESSION_S = 2 * (OPENED + 1) * STAY_S  # A session takes at most about this long.
 AFTER_KILL = "after-kill"
 WARM_UP_PASSES = 8  # of reconnects, during which the server indexes the accounts, one at a time
 
@@ -72,6 +77,27 @@ async def for_each(what: str, devices: Sequence[T], step: Callable[[T], Coroutin
             await step(device)
 
     await finish(what, map(part, range(8)))
+
+
+def p99(values: Iterable[float]) -> float:
+    ordered = sorted(values)
+    return ordered[math.ceil(0.99 * len(ordered)) - 1]
+
+
+@contextlib.contextmanager
+def on_cores(cores: set[int]) -> Iterator[None]:
+    """Holds the threads of this process, and the programs that it starts meanwhile, to these cores."""
+    def move(to: set[int]) -> None:
+        for thread in os.listdir("/proc/self/task"):
+            with contextlib.suppress(ProcessLookupError):
+                os.sched_setaffinity(int(thread), to)
+
+    before = os.sched_getaffinity(0)
+    move(cores)
+    try:
+        yield
+    finally:
+        move(before)
 
 
 class App:
@@ -119,14 +145,14 @@ class App:
         await device.rest()
         device.disconnect()
 
-    async def sessions(self, online: Sequence[AppUser], away: Sequence[AppUser], count: int) -> None:
+    async def sessions(self, online: Sequence[AppUser], away: Sequence[AppUser], count: int, per_s: float = SESSIONS_PER_S) -> None:
         """On a schedule, so that slow answers do not lower the load."""
         idle: asyncio.Queue[AppUser] = asyncio.Queue()
         for device in away:
             idle.put_nowait(device)
 
         async def one(number: int) -> None:
-            await asyncio.sleep(number / SESSIONS_PER_S)
+            await asyncio.sleep(number / per_s)
             device = await idle.get()
             await self.session(device, number)
             idle.put_nowait(device)
@@ -135,10 +161,10 @@ class App:
         polls = round(count * len(online) / len(self.devices) * SESSION_EVERY_S / POLL_S)
 
         async def poll(number: int) -> None:
-            await asyncio.sleep(number / polls * count / SESSIONS_PER_S)
+            await asyncio.sleep(number / polls * count / per_s)
             await online[number % len(online)].poll()
 
-        await finish("sessions", [*map(one, range(count)), *map(poll, range(polls))], count / SESSIONS_PER_S)
+        await finish("sessions", [*map(one, range(count)), *map(poll, range(polls))], count / per_s)
         await finish("the last reads", (device.rest() for device in online))
         for device in self.devices:
             if device.failure:
@@ -188,7 +214,7 @@ class App:
         for node in self.cluster.nodes:
             await asyncio.to_thread(settle, node)
 
-    async def measure(self, sessions: int) -> Figures:
+    async def prepare(self, sessions: int) -> Figures:
         server, online = self.cluster.server, len(self.devices) // 4
         cpu = server.cpu_s()
         await for_each("first lists", self.devices, self.sign_in)
@@ -199,6 +225,11 @@ class App:
         await for_each("open chats", self.devices[:online:WATCH_EVERY], self.watch)
         await finish("first reads", (device.rest() for device in self.devices))
         await self.settle()
+        return figures
+
+    async def measure(self, sessions: int) -> Figures:
+        server, online = self.cluster.server, len(self.devices) // 4
+        figures = await self.prepare(sessions)
         self.times.clear()
         counts = Counts(self.cluster.nodes, self.cluster.token)
         began, cpu, proxy_cpu, own = time.monotonic(), server.cpu_s(), self.proxy.cpu_s(), time.process_time()
@@ -208,14 +239,60 @@ class App:
         cpu, proxy_cpu = server.cpu_s() - cpu, self.proxy.cpu_s() - proxy_cpu
         figures |= {"client_cores": own / seconds, "busy_cores": (cpu + proxy_cpu + own) / seconds}
         figures = {"us_each": 1e6 * cpu / sessions, "proxy_us_each": 1e6 * proxy_cpu / sessions,
-                   "users_per_core": SESSION_EVERY_S * sessions / (cpu + proxy_cpu),
+                   "total_us_each": 1e6 * (cpu + proxy_cpu) / sessions, "users_per_core": SESSION_EVERY_S * sessions / (cpu + proxy_cpu),
                    "send_p50_ms": statistics.median(self.times["send"] + self.times["group_send"]), **counts.per(sessions),
                    "requests_each": sum(len(self.times[kind]) for kind in self.times.keys() - NO_REQUESTS) / sessions, **figures}
-        figures |= {f"{kind}_p99_ms": sorted(ms)[math.ceil(0.99 * len(ms)) - 1] for kind, ms in sorted(self.times.items())}
+        figures |= {f"{kind}_p99_ms": p99(ms) for kind, ms in sorted(self.times.items())}
         return figures
 
+    async def try_rate(self, away: collections.deque[AppUser], per_s: float, seconds: float) -> Figures:
+        """The percentile leaves out the read marks that ask the node to wait."""
+        count = round(per_s * seconds)
+        self.times.clear()
+        cpu, own = self.cluster.server.cpu_s() + self.proxy.cpu_s(), time.process_time()
+        await self.sessions(self.devices[:len(self.devices) // 4], away, count, per_s)
+        away.rotate(-count)
+        figures = {"sessions_per_s": per_s, "users_per_core": SESSION_EVERY_S * per_s,
+                   "p99_ms": p99(ms for kind, times in self.times.items() if kind != "patient_read" for ms in times),
+                   "total_us_each": 1e6 * (self.cluster.server.cpu_s() + self.proxy.cpu_s() - cpu) / count,
+                   "client_cores": (time.process_time() - own) / seconds}
+        print("   ", ", ".join(f"{name} {value:.1f}" for name, value in figures.items()), file=sys.stderr, flush=True)
+        return figures
 
-def whole_app(run: Run) -> Figures:
+    async def capacity(self) -> Figures:
+        """Begins below the rate that the CPU time of a session suggests, and goes up or down until the verdict changes."""
+        away = collections.deque(self.devices[len(self.devices) // 4:])
+        await self.prepare(len(away))
+        most_per_s = len(away) / SESSION_S  # Beyond this rate, sessions would wait for a user.
+        per_s = min(0.8e6 / (await self.try_rate(away, SESSIONS_PER_S, STEP_S / 2))["total_us_each"], most_per_s)
+        best: Figures = {}
+        too_high = 0.0
+        for _ in range(STEPS):
+            try:
+                figures = await self.try_rate(away, per_s, STEP_S)
+            except Failed as error:
+                if not best:
+                    raise
+                print(f"    sessions_per_s {per_s:.1f}: {error}", file=sys.stderr, flush=True)
+                return best | {"too_high_per_s": per_s}
+            if figures["p99_ms"] < IN_TIME_MS:
+                best, per_s = figures, per_s * STEP_FACTOR
+            else:
+                too_high, per_s = per_s, per_s / STEP_FACTOR
+            if (best and too_high) or per_s > most_per_s:
+                break
+        if not best:
+            raise Failed(f"even at {too_high:.1f} sessions a second, more than 1% take {IN_TIME_MS} ms")
+        return best | {"too_high_per_s": too_high}
+
+
+def whole_app(run: Run, nodes: int = 3, finds_capacity: bool = False) -> Figures:
+    """For the capacity, the node and the proxy share one core, and the simulated users have the others."""
+    nodes = 1 if run.side == ONE_NODE else nodes
+    cores = os.sched_getaffinity(0)
+    servers_cores = {min(cores)} if finds_capacity else cores
+    if finds_capacity and len(cores) < 2:
+        raise Failed("the capacity needs two cores")
     counts: collections.Counter[str] = collections.Counter()
 
     def take(event: str, body: Any) -> None:
@@ -227,22 +304,26 @@ def whole_app(run: Run) -> Figures:
     async def main() -> Figures:
         app = App(cluster, proxy)
         try:
+            if finds_capacity:
+                return await app.capacity()
             figures = await app.measure(run.scaled(SESSIONS))
-            return figures if run.side in (ONE_SHARD, ONE_NODE, REMINDING) else figures | await app.failover()
+            return figures if nodes == 1 or run.side in (ONE_SHARD, REMINDING) else figures | await app.failover()
         finally:
             for device in app.devices:
                 device.disconnect()
 
     random.seed(1)
-    cluster = aged_cluster(run.program, max(GROUP_SIZES) * run.scaled(USERS // max(GROUP_SIZES)), 1 if run.side == ONE_NODE else 3)
-    threads = FOUR_CORES | ({"limits.shards": "1"} if run.side == ONE_SHARD else {})
+    cluster = aged_cluster(run.program, max(GROUP_SIZES) * run.scaled(USERS // max(GROUP_SIZES)), nodes)
+    threads = ({} if finds_capacity else FOUR_CORES) | ({"limits.shards": "1"} if run.side == ONE_SHARD else {})
     reminding = {"webhook.unreadAfter": "10s"} if run.side == REMINDING else {}   # most are due within the run
     with back_end(take) as url:
         try:
-            cluster.start(reminding | {"webhook.httpAddr": url, "push.httpAddr": url, "push.badge": "true", "connIdleTime": "30m", **threads})
-            proxy = Proxy(run.folder, cluster.nodes)
+            with on_cores(servers_cores):
+                cluster.start(reminding | threads | {"webhook.httpAddr": url, "push.httpAddr": url, "push.badge": "true", "connIdleTime": "30m"})
+                proxy = Proxy(run.folder, cluster.nodes)
             proxy.wait()
-            figures = asyncio.run(main())
+            with on_cores(cores - servers_cores or cores):
+                figures = asyncio.run(main())
             cluster.server.check()
         finally:
             for node in cluster.nodes:  # without a majority, an orderly stop would wait for its time limit
@@ -355,6 +436,10 @@ ROWS = {
     "app-shards": Row("the app with three shards a node and with one", whole_app, reference=ONE_SHARD,
                       targets={"us_each": "<= 1.15"}),
     "app-single": Row("the app on one node and on three", whole_app, side=ONE_NODE, reference="build"),
+    "app-session": Row("the app on one node: a session's CPU time in the node and in Caddy", functools.partial(whole_app, nodes=1),
+                       targets={"total_us_each": "<= 0.8 of 1ccc7bde"}),
+    "app-capacity": Row("the sessions a second at which one core, with a node and Caddy, answers 99% within 200 ms",
+                        functools.partial(whole_app, nodes=1, finds_capacity=True), reference="build"),
     "app-reminders": Row("the app with webhook.unreadAfter and without", whole_app, side=REMINDING, reference="build",
                          targets={"us_each": "<= 1.1"}),
     "reminders": Row("500 reminders beside 500 and beside 10,000 unread chats", reminders, reference="build",

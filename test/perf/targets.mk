@@ -55,6 +55,11 @@ $(LAST_RELEASE):
 	@test -d build/1ccc7bde || { mkdir -p build/1ccc7bde && git archive 1ccc7bde | tar -x -C build/1ccc7bde; }
 	@MAKEFLAGS= $(MAKE) -s -C build/1ccc7bde -j$(JOBS) OPT='$(OPT) -w' COMMIT=1ccc7bde server
 
+.PHONY: perf-app
+perf-app: server load $(LAST_RELEASE) ## a session's CPU time beside the last release, and the sessions a second of one core (ARGS=app-capacity)
+	$(call install_deps,$(DEPS_PERF) caddy)
+	@WKIM_BUILD=$(B) sh test/network.sh python3 test/perf/perf.py --baseline $(LAST_RELEASE) --rounds 1 $(or $(ARGS),app-session app-capacity)
+
 .PHONY: perf-overload
 perf-overload: server load ## a node of 512 MiB at four times its capacity: memory, answers and losses (root; ARGS="--help")
 	$(call install_deps,$(DEPS_PERF))

@@ -18,8 +18,8 @@ static bool cors_is_from(const char *listener, const char *origin, const char *h
     const char *port = strrchr(listener, ':'), *page, *called;
     const size_t n = wk_config_url_host(origin, &page);
 
-    return port && wk_text_ends(wk_str(origin), port) &&
-           wk_config_url_host(host, &called) == n && strncasecmp(page, called, n) == 0;
+    return port && wk_text_ends(wk_str(origin), port) && wk_config_url_host(host, &called) == n &&
+           strncasecmp(page, called, n) == 0;
 }
 
 static bool cors_lists(const struct wk_http *h, const char *origin)

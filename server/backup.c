@@ -18,7 +18,6 @@
 #define READ_S 600
 #define STATUS_S 5
 #define LOG_EVERY_S 10 /* progress, unless it goes to a terminal */
-#define LOST_LIST_ASKS 300 /* five each second */
 #define MISSING_SHOWN 20
 #define EXIT_DAMAGED_FILES 3 /* check-backup: all can be restored but some attachments */
 
@@ -458,38 +457,14 @@ int wk_restore_command(const wkim_config *cfg, const struct wk_options *o, const
     return files.damaged && !data_dir && !node ? EXIT_DAMAGED_FILES : 0;
 }
 
-/* Only the node knows whether the folder's list can be trusted.  Returns an exit code. */
-static int backup_await_lost_list(const wkim_config *cfg)
-{
-    for (int i = 1;; i++) {
-        json_t *answer = NULL;
-        const int rc = wk_ask(cfg, "/cluster/backup", NULL, &answer);
-        const json_t *wait = json_object_get(answer, "lost_files_wait");
-        const char *why =
-            json_string_value(wait ? wait : json_object_get(answer, "lost_files_error"));
-        const bool waits = wait && i < LOST_LIST_ASKS;
-        const int code = rc < 0 ? 2 : rc || why;
-
-        if (why && !waits)
-            fprintf(stderr, "restore: %s\n", why);
-        json_decref(answer);
-        if (!waits)
-            return code;
-        (void)nanosleep(&(struct timespec){0, 200000000}, NULL);
-    }
-}
-
-int wk_restore_lost_files(const wkim_config *cfg, const struct wk_options *o)
+static int backup_restore_lost(const wkim_config *cfg, const struct wk_options *o, wkim_node *node)
 {
     wkim_backup_files files = WKIM_INIT(wkim_backup_files);
     struct loading l = {.began = time(NULL)};
     const wkim_restore_options how = {.size = sizeof(how), .dir = o->word, .user = &l,
-                                      .config = cfg, .files = &files,
+                                      .config = cfg, .node = node, .files = &files,
                                       .missing = backup_note_missing, .lost_files = 1};
-    const int code = backup_await_lost_list(cfg);
 
-    if (code)
-        return code;
     if (wkim_restore(&how, NULL) != WKIM_OK) {
         fprintf(stderr, "restore: %s\n", wkim_last_error()->text);
         return 1;
@@ -513,7 +488,9 @@ int wk_restore_online(const wkim_config *cfg, const struct wk_options *o)
         return rc > 0 ? 1 : 2;
     if (wkim_remote_new(&node, &remote) != WKIM_OK)
         fprintf(stderr, "restore: %s\n", wkim_last_error()->text);
-    rc = node ? wk_restore_command(cfg, o, NULL, node) : 1;
+    if (!node)
+        return 1;
+    rc = o->lost_files ? backup_restore_lost(cfg, o, node) : wk_restore_command(cfg, o, NULL, node);
     wkim_node_free(node);
     return rc;
 }

@@ -117,7 +117,7 @@ static int main_run(struct server *s, int argc, char **argv)
     case WK_COMMAND_BACKUP: return wk_backup_command(s->config, o);
     case WK_COMMAND_AUTO_BACKUP: return wk_auto_backup_command(s->config, o);
     case WK_COMMAND_RESTORE:
-        return o->lost_files ? wk_restore_lost_files(s->config, o) : main_restore(s);
+        return o->lost_files ? wk_restore_online(s->config, o) : main_restore(s);
     case WK_COMMAND_CHECK_DATA:
     case WK_COMMAND_REPAIR_DATA: return main_with_hint(s, main_data_command(o, data), 2);
     case WK_COMMAND_IMPORT: return wk_import(s->config, o);

@@ -83,7 +83,6 @@ int wk_newest_backup_command(const struct wk_options *o);
 int wk_restore_command(const wkim_config *cfg, const struct wk_options *o, const char *data_dir,
                        wkim_node *node);
 int wk_restore_online(const wkim_config *cfg, const struct wk_options *o);
-int wk_restore_lost_files(const wkim_config *cfg, const struct wk_options *o);
 
 /* signals.c */
 #define WK_SIGNALS SIGTERM, SIGINT, SIGHUP, SIGUSR1 /* those that the main thread handles */

@@ -192,10 +192,10 @@ typedef struct wkim_restore_options {
     void (*damaged)(void *user, const char *file_id);
     int32_t quick; /* not 0: a check does not read the attachments, so it finds no damaged ones */
     /* Not 0: wkim_restore brings back only the attachments that the verdict calls lost, also while
-     * the cluster serves.  It needs config or an embedded node, and no data_dir.  dir may also be a
-     * folder of backups.  Those that no backup has intact count as `missing`.  Only a
-     * cluster that owns the folder lists its losses.  An embedded node waits for that list, or
-     * fails with the cause.  Without one, the call goes by what the folder lists now. */
+     * the cluster serves.  It needs node, with config if that is remote, and no data_dir.  dir may
+     * also be a folder of backups.  Those that no backup has intact count as `missing`.  Only a
+     * cluster that owns the folder lists its losses.  The call waits for that list, or fails with
+     * the cause. */
     int32_t lost_files;
     /* Not 0: the result is a copy for a trial.  It never deletes attachments, sends no webhooks or
      * notifications, and makes no backups.  It is at the newest feature level, which `node` must

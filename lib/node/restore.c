@@ -361,14 +361,22 @@ static int restore_online(const wkim_restore_options *o, wkim_backup *out)
     return rc;
 }
 
+static int restore_vouch(const wkim_node *n)
+{
+    return n->remote ? (int)n->remote->query(n->remote, "wk_file_check_vouch", NULL)
+                     : wk_file_check_vouch(n);
+}
+
+/* Only a node knows whether the folder's list can be trusted. */
 static int restore_lost(const wkim_restore_options *o)
 {
     const uint64_t until_ms = wk_now_ms() + LOST_LIST_MS;
-    int rc = WKIM_OK;
+    int rc;
 
-    while (o->node && !o->node->remote && (rc = wk_file_check_vouch(o->node)) == WKIM_EAGAIN &&
-           wk_now_ms() < until_ms)
-        nanosleep(&(struct timespec){ 0, 20000000 }, NULL);
+    if (!o->node)
+        return wk_refuse(WKIM_EINVAL, "lost_files needs a node, which knows what is lost");
+    while ((rc = restore_vouch(o->node)) == WKIM_EAGAIN && wk_now_ms() < until_ms)
+        nanosleep(&(struct timespec){ 0, 100000000 }, NULL);
     return rc == WKIM_OK ? wk_restore_lost(o) : rc;
 }
 

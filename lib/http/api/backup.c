@@ -8,7 +8,6 @@
 #include "http/manager/respond.h"
 #include "http/route.h"
 #include "http/text.h"
-#include "node/files/check.h"
 #include "node/files/dir.h"
 
 #include <ctype.h>
@@ -132,14 +131,7 @@ static json_t *backup_status_json(wkim_backup_status s)
 
 void wk_api_backup_status(struct wk_req *r)
 {
-    json_t *answer = backup_status_json(backup_status_of(r));
-    const int rc = wk_file_dir_path(wk_req_node(r)) ? wk_file_check_vouch(wk_req_node(r)) : WKIM_OK;
-
-    if (rc != WKIM_OK)
-        (void)json_object_set_new(answer,
-                                  rc == WKIM_EAGAIN ? "lost_files_wait" : "lost_files_error",
-                                  json_string(wkim_last_error()->text));
-    wk_respond(r, 200, answer);
+    wk_respond(r, 200, backup_status_json(backup_status_of(r)));
 }
 
 /* The console's last backup, updated with its result if that has come. */

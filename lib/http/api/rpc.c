@@ -6,6 +6,7 @@
 #include "http/render.h"
 #include "http/route.h"
 #include "node/eraser.h"
+#include "node/files/check.h"
 #include "node/node.h"
 #include "node/ready.h"
 #include "node/restore.h"
@@ -60,6 +61,11 @@ static int64_t rpc_search(struct rpc *s)
     return wk_fulltext_search_for(s->req, (int)s->value.number, s->value.text, &s->text);
 }
 
+static int64_t rpc_vouch(struct rpc *s)
+{
+    return wk_file_check_vouch(wk_req_node(s->req));
+}
+
 /* Functions without a queue run on a worker. */
 static const struct query {
     const char *name;
@@ -74,14 +80,15 @@ static const struct query {
     { "wkim_node_cluster", rpc_cluster, WK_WORK_ANSWER },
     { "wkim_node_metrics", rpc_metrics, WK_WORK_ANSWER },
     { "wkim_service_search", rpc_search, WK_WORK_SEARCH },
+    { "wk_file_check_vouch", rpc_vouch, WK_WORK_ANSWER },
 };
 
 /* The other routes show these to operators only. */
-static const char *const for_operators[] = { "wkim_node_cluster", "wkim_node_metrics",
-                                             "wkim_users",        "wkim_channels",
-                                             "wk_restore_call",   "wkim_user_erase",
-                                             "wkim_user_erasure", "wkim_node_health",
-                                             "wkim_node_may_stop" };
+static const char *const for_operators[] = { "wkim_node_cluster",  "wkim_node_metrics",
+                                             "wkim_users",         "wkim_channels",
+                                             "wk_restore_call",    "wkim_user_erase",
+                                             "wkim_user_erasure",  "wkim_node_health",
+                                             "wkim_node_may_stop", "wk_file_check_vouch" };
 
 static void rpc_free(void *state)
 {

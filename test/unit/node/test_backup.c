@@ -291,6 +291,30 @@ static void a_stop_or_a_failing_disk_leaves_no_file(void **state)
     assert_int_equal(rmdir(dir), 0);
 }
 
+/* The folder lists no loss, and only a node can tell whether that means that there is none. */
+static void lost_files_are_not_restored_without_a_node(void **state)
+{
+    char path[600];
+    wkim_config *cfg;
+
+    (void)state;
+    const char *const folders[] = { "saved", "saved/files", "files", "files/meta" };
+    for (size_t i = 0; i < sizeof(folders) / sizeof(*folders); i++) {
+        tmpdir_path(&copy.dir, path, sizeof(path), folders[i]);
+        assert_int_equal(mkdir(path, 0700), 0);
+    }
+    assert_int_equal(wkim_config_new(&cfg), WKIM_OK);
+    tmpdir_path(&copy.dir, path, sizeof(path), "files");
+    assert_int_equal(wkim_config_set(cfg, "files.dir", path, WKIM_SOURCE_FLAG, NULL), WKIM_OK);
+    tmpdir_path(&copy.dir, path, sizeof(path), "saved");
+    const wkim_restore_options how = {
+        .size = sizeof(how), .dir = path, .config = cfg, .lost_files = 1
+    };
+    assert_int_equal(wkim_restore(&how, NULL), WKIM_EINVAL);
+    assert_non_null(strstr(wkim_last_error()->text, "needs a node"));
+    wkim_config_free(cfg);
+}
+
 #define TEST(name) cmocka_unit_test_setup_teardown(name, setup, teardown)
 
 int main(void)
@@ -302,6 +326,7 @@ int main(void)
         TEST(no_node_starts_on_a_restore_that_failed_half_way),
         TEST(a_stream_counts_when_it_is_stored_and_ends_without_a_reader),
         TEST(a_stop_or_a_failing_disk_leaves_no_file),
+        TEST(lost_files_are_not_restored_without_a_node),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -187,22 +187,36 @@ static bool files_is_same(const char *path, const char *folder, const char *name
 }
 
 /* A folder that lies beside <rootDir>/data belongs to the server with that data, unless it is a
- * mount or a link.  If the restore takes the place of that data, the folder's cluster is gone. */
+ * mount or a link. */
+static bool files_lies_in(const char *root, const char *folder)
+{
+    struct statx st;
+
+    return files_is_same(root, folder, "..") && statx(AT_FDCWD, folder, 0, 0, &st) == 0 &&
+           st.stx_attributes_mask & ~st.stx_attributes & STATX_ATTR_MOUNT_ROOT;
+}
+
+bool wk_files_is_beside_data(const wkim_config *cfg, const char *folder)
+{
+    const char *root = wkim_config_get(cfg, "rootDir");
+
+    return files_lies_in(root, folder) &&
+           files_is_same(wkim_config_get(cfg, "dataDir"), root, "data");
+}
+
+/* If the restore takes the place of the data beside the folder, the folder's cluster is gone. */
 static bool files_replaces_owner(const struct wk_restore_files *f)
 {
     const wkim_restore_options *o = f->o;
     const char *root = wkim_config_get(o->config, "rootDir");
     const char *data = wkim_config_get(o->config, "dataDir");
     char usual[PATH_MAX];
-    struct statx st;
 
-    if (o->rehearsal || !files_is_same(root, f->to, "..") ||
-        statx(AT_FDCWD, f->to, 0, 0, &st) != 0 ||
-        !(st.stx_attributes_mask & ~st.stx_attributes & STATX_ATTR_MOUNT_ROOT) ||
+    if (o->rehearsal || !files_lies_in(root, f->to) ||
         wk_backup_path(usual, root, "data", &(wkim_error){}) != WKIM_OK)
         return false;
     if (o->node)
-        return files_is_same(data, root, "data");
+        return wk_files_is_beside_data(o->config, f->to);
     /* A tool may restore into a draft of the data directory, and rename that afterwards. */
     return files_is_same(o->data_dir, root, "data") ||
            (strcmp(data, usual) == 0 && files_has(usual, "state") == 0);
@@ -246,9 +260,14 @@ static int files_count_one(void *user, const char *id, uint64_t bytes)
     return WKIM_OK;
 }
 
+int wk_restore_files_count(struct wk_restore_files *f, wkim_error *err)
+{
+    return wk_files_each(f->from, files_count_one, f, err);
+}
+
 static int files_withhold(struct wk_restore_files *f, wkim_error *err)
 {
-    const int rc = wk_files_each(f->from, files_count_one, f, err);
+    const int rc = wk_restore_files_count(f, err);
 
     if (rc != WKIM_OK || !f->withheld)
         return rc;

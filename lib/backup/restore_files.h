@@ -22,6 +22,10 @@ int wk_restore_files_compare(struct wk_restore_files *f, uint8_t column, wkim_sl
                              wkim_error *err);
 /* The backup began at saved_ms. */
 int wk_restore_files_copy(struct wk_restore_files *f, uint64_t saved_ms, wkim_error *err);
+/* Only counts the files that `to` has, and those that are withheld.  It needs `from` and `to`. */
+int wk_restore_files_count(struct wk_restore_files *f, wkim_error *err);
 /* Gives the result to the caller, and frees what f holds.  Returns rc, or a new error. */
 int wk_restore_files_end(struct wk_restore_files *f, int rc, wkim_error *err);
+/* Whether the folder belongs to whichever cluster has the data directory of this configuration. */
+bool wk_files_is_beside_data(const wkim_config *cfg, const char *folder);
 #endif

@@ -94,6 +94,26 @@ class InFolder(OwnerChecks, unittest.TestCase):
             command(self.another(), "restore", self.backup, *flags)
             self.assertEqual(self.kept(), set())
 
+    def test_an_import_puts_nothing_back_into_the_folder_of_another_cluster(self) -> None:
+        self.begin()
+        self.original.stop()
+        bundle = self.dir / "bundle"
+        command(self.original, "export", "--out", bundle)
+        command(self.another(), "import", bundle)   # The folder lacks nothing.
+        self.original.start()
+        self.delete_picture()
+        heir = self.another()
+        self.assertRegex(command(heir, "import", bundle, code=1), "another cluster may be using.*lacks 1 of")
+        self.assertEqual(self.kept(), self.all - {self.picture})
+        self.original.stop()
+        await_trouble(heir.start(), "attachments_waiting")
+        before = self.read_mark()
+        command(heir, "proceed", "--yes")
+        srv.wait_for(lambda: self.read_mark() != before)
+        heir.stop()
+        command(heir, "import", bundle, "--merge")
+        self.assertEqual(self.kept(), self.all)
+
     def test_an_heir_gets_the_files_that_its_restore_has_withheld(self) -> None:
         self.begin()
         self.delete_picture()

@@ -15,6 +15,7 @@
 
 #include "backup/file.h"
 #include "backup/files.h"
+#include "backup/restore_files.h"
 #include "base/folder.h"
 #include "bundle/bundle.h"
 #include "im/channel/file_links.h"
@@ -22,6 +23,7 @@
 #include "node/files/bucket.h"
 #include "node/files/check.h"
 #include "node/files/dir.h"
+#include "node/files/owner.h"
 
 /* These references must not pull libcurl into a program that has no service. */
 #pragma weak wk_s3_client_new
@@ -240,15 +242,19 @@ struct exported {
     char root[PATH_MAX];
 };
 
-static void files_tell_damaged(void *user, const char *id)
+static void files_tell(struct importing *i, const char *text)
 {
-    struct importing *i = user;
-    char text[200];
-
-    (void)snprintf(text, sizeof(text), "the bundle's attachment %s is damaged", id);
     i->counts.left_out++;
     if (i->opt->left_out)
         i->opt->left_out(i->opt->user, text, "{}");
+}
+
+static void files_tell_damaged(void *user, const char *id)
+{
+    char text[200];
+
+    (void)snprintf(text, sizeof(text), "the bundle's attachment %s is damaged", id);
+    files_tell(user, text);
 }
 
 static int files_upload_exported(void *user, const char *id, uint64_t bytes)
@@ -273,6 +279,28 @@ static int files_upload_exported(void *user, const char *id, uint64_t bytes)
     return rc < 0 ? rc : WKIM_OK;
 }
 
+/* The cluster that owns the folder may have deleted or erased these files since the export. */
+static int files_withhold(struct importing *i, const char *from, wkim_error *err)
+{
+    char to[PATH_MAX], text[400];
+    struct wk_restore_files f = { .to = to };
+
+    (void)snprintf(f.from, sizeof(f.from), "%s", from);
+    (void)snprintf(to, sizeof(to), "%s", wk_file_dir_path(i->node));
+    const int rc = wk_restore_files_count(&f, err);
+
+    if (rc != WKIM_OK || !f.withheld)
+        return rc;
+    (void)snprintf(text, sizeof(text),
+                   "nothing was copied into files.dir, because another cluster may be using it. It "
+                   "lacks %" PRIu64 " of the bundle's attachments, which may have been deleted or "
+                   "erased. If that cluster is gone for good, start this one, run `wkim-server "
+                   "proceed`, stop it, and import again with --merge",
+                   f.withheld);
+    files_tell(i, text);
+    return WKIM_OK;
+}
+
 int import_attachments(struct importing *i, const char *dir, wkim_error *err)
 {
     struct exported e = { .i = i };
@@ -292,6 +320,10 @@ int import_attachments(struct importing *i, const char *dir, wkim_error *err)
         return rc == WKIM_OK ? rc : wk_fail(err, rc, "%s", i->file_error.text);
     }
     how.to = wk_file_dir_path(i->node);
+    if (rc == WKIM_OK && !wk_files_is_beside_data(i->node->cfg, how.to))
+        rc = wk_file_owner_is_another(i->node, err);
+    if (rc > 0)
+        return files_withhold(i, e.root, err);
     how.reserve = (uint64_t)wkim_config_int(i->node->cfg, "storage.reserve");
     return rc == WKIM_OK ? wk_files_copy_back(&how, &(wkim_backup_files){ 0 }, err) : rc;
 }

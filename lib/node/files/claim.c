@@ -99,6 +99,13 @@ bool wk_claim_may_create(const struct wk_claim_facts *f)
     return !claim_expects_files(f, &r);
 }
 
+bool wk_claim_is_named(const struct wk_claim_facts *f)
+{
+    const struct im_owner r = claim_record(f);
+
+    return r.role == IM_OWNER_OWNS && (f->mark.owner == r.id || f->mark.beat == r.replaces);
+}
+
 /* The note of a restore is for the cluster that it has made, and not for an empty one. */
 static enum wk_filled claim_filled(const struct wk_claim_facts *f, const struct im_owner *r)
 {

@@ -50,6 +50,8 @@ struct wk_claim {
 struct wk_claim wk_claim_decide(const struct wk_claim_facts *f);
 /* Whether a node may make a new folder where there is none.  The facts of the place are unused. */
 bool wk_claim_may_create(const struct wk_claim_facts *f);
+/* Whether the mark names this cluster, or is the one that it has decided to take. */
+bool wk_claim_is_named(const struct wk_claim_facts *f);
 /* How often an owner renews a mark. */
 uint64_t wk_claim_period_ms(const struct wk_mark *m);
 #endif

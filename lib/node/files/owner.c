@@ -506,21 +506,47 @@ static void *owner_run(void *arg)
 
 /* ---- beginning and end ----------------------------------------------------------------------- */
 
+static int owner_read_stored(const struct wk_file_owner *o, struct wk_claim_facts *f)
+{
+    struct wk_buf row = WK_BUF_INIT;
+    int rc = im_feed_epoch_get(o->node->store, IM_OWNER_SLOT, &f->epoch);
+
+    f->level = atomic_load(&o->node->level);
+    if (rc == WKIM_OK)
+        rc = im_owner_stored(o->node->store, o->place, &row);
+    if (rc == WKIM_OK)
+        rc = owner_decode(&f->record, wk_buf_slice(&row));
+    wk_buf_fini(&row);
+    return rc;
+}
+
+int wk_file_owner_is_another(wkim_node *n, wkim_error *err)
+{
+    struct wk_file_owner o = { .node = n, .place = IM_OWNER_OF_FOLDER };
+    struct wk_claim_facts f = {};
+    int rc = owner_read_mark(&o, &f, err);
+
+    if (rc != WKIM_OK || !f.has_mark || f.filled)
+        return rc;
+    rc = owner_read_stored(&o, &f);
+    if (rc != WKIM_OK)
+        return wk_fail(err, rc, "the owner of files.dir cannot be read from the store");
+    owner_find_home(&o);
+    f.is_moved = o.is_moved;
+    return !wk_claim_is_named(&f);
+}
+
 /* A node that is alone has the record in its own store, so its first upload need not wait. */
 static void owner_decide_alone(struct wk_file_owner *o)
 {
-    struct wk_claim_facts f = { .level = atomic_load(&o->node->level) };
-    struct wk_buf row = WK_BUF_INIT;
+    struct wk_claim_facts f = {};
 
-    if (im_feed_epoch_get(o->node->store, IM_OWNER_SLOT, &f.epoch) == WKIM_OK &&
-        im_owner_stored(o->node->store, o->place, &row) == WKIM_OK &&
-        owner_decode(&f.record, wk_buf_slice(&row)) == WKIM_OK) {
+    if (owner_read_stored(o, &f) == WKIM_OK) {
         owner_describe_data(o, &f);
         pthread_mutex_lock(&o->lock);
         o->shown.may_create = wk_claim_may_create(&f);
         pthread_mutex_unlock(&o->lock);
     }
-    wk_buf_fini(&row);
 }
 
 int wk_file_owner_new(wkim_node *n, wkim_error *err)

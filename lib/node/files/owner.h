@@ -16,6 +16,9 @@ void wk_file_owner_stop(wkim_node *n);
 /* Waits for the thread.  The folder is freed after this, and before wk_file_owner_free. */
 void wk_file_owner_end(wkim_node *n);
 void wk_file_owner_free(wkim_node *n);
+/* Whether another cluster has marked the folder: 1, 0 or an error.  This is for an import, whose
+ * node has no such thread, so it reads the node's own store.  It blocks. */
+int wk_file_owner_is_another(wkim_node *n, wkim_error *err);
 
 /* ---- ownership.c ----------------------------------------------------------------------------- */
 

@@ -1,6 +1,7 @@
 #!/usr/bin/env python3
 """The client API through a user's WebSocket gives the answers of HTTP, and holds up no message."""
 import base64
+import contextlib
 import functools
 import json
 import random
@@ -11,6 +12,7 @@ from typing import Any
 
 import client_api
 import server as srv
+import visibility
 import wkproto
 from client_api import Caller, Scene
 from socket_api import PIECE, Response, Socket, event, is_offered
@@ -100,6 +102,21 @@ class BothWays(Case):
         self.assertEqual(self.server.post("/user/token", {"uid": "insider", "token": "new", "device_flag": 1})[0], 200)
         self.assertEqual(socket.call("/conversation/list", {}, token=stored.token).status, 401)
         self.assertEqual(socket.call("/conversation/list", {}, token="new").status, 200)
+
+    def test_a_ban_and_an_erasure_end_the_requests_of_an_open_socket(self) -> None:
+        self.start()
+        banned, erased = (self.connect(Caller(self.server, uid)) for uid in ("banned", "erased"))
+        self.assertEqual([socket.call("/conversation/list", {}).status for socket in (banned, erased)], [200, 200])
+        self.assertEqual(self.server.post("/channel/info", {"channel_id": "banned", "channel_type": 1, "ban": 1})[0], 200)
+        self.assert_refused_or_closed(banned, 403)
+        visibility.erase(self.server, "erased")
+        self.assert_refused_or_closed(erased, 401)
+
+    def assert_refused_or_closed(self, socket: Socket, status: int) -> None:
+        """The node closes such a socket, but not at once."""
+        with contextlib.suppress(OSError):
+            packet = socket.wait("EVENT", 60, event="response", id=socket.start("/conversation/list", {}))
+            self.assertTrue(Response.begin(packet["data"]).status == status if packet else socket.closed.is_set(), packet)
 
     def test_both_ways_share_one_rate_and_the_counters(self) -> None:
         caller = self.start({"clientApi": {"requestsPerSecond": 1}})

@@ -4,6 +4,21 @@
 #include "im/deliver/deliver.h"
 #include "im/owner/owner.h"
 
+/* The next of a user's logins to which something may be delivered, or NULL.  `after` is NULL for
+ * the first. */
+static inline const struct im_login *im_next_recipient(const struct im_user *u,
+                                                       const struct im_login *after)
+{
+    for (const struct wk_list *n = after ? after->link.next : u->logins.next; n != &u->logins;
+         n = n->next) {
+        const struct im_login *l = WK_CONTAINER(n, struct im_login, link);
+
+        if (!l->locked_out)
+            return l;
+    }
+    return NULL;
+}
+
 /* parcel.c: a message or an event and who gets it.  Nobody changes it once it is on its way. */
 struct im_parcel {
     _Atomic uint32_t refs;

@@ -330,10 +330,8 @@ static void post_collect(void *arg, wkim_slice uid)
     struct again *a = arg;
     const struct im_user *u = im_user_find(a->is, uid);
 
-    for (const struct wk_list *n = u ? u->logins.next : NULL; n && n != &u->logins; n = n->next) {
-        const struct im_login *l = WK_CONTAINER(n, struct im_login, link);
-        if (l->holder != a->holder || l->locked_out ||
-            im_parcel_skips(a->parcel, uid, l->conn, im_login_device(l)))
+    for (const struct im_login *l = NULL; u && (l = im_next_recipient(u, l));) {
+        if (l->holder != a->holder || im_parcel_skips(a->parcel, uid, l->conn, im_login_device(l)))
             continue;
         wk_buf_u32(&a->conns, wk_slot_id(a->is->slot));
         wk_buf_u64(&a->conns, l->conn);

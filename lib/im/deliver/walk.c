@@ -87,10 +87,7 @@ static void walk_push_event(struct wk_shard *s, struct im_walk *w, const struct 
 
     if (p->about_seq && im_conv_has_cleared(to->is, to->user, &key, p->about_digest, p->about_seq))
         return;
-    for (const struct wk_list *n = u->logins.next; n != &u->logins; n = n->next) {
-        const struct im_login *l = WK_CONTAINER(n, struct im_login, link);
-        if (l->locked_out)
-            continue;
+    for (const struct im_login *l = NULL; (l = im_next_recipient(u, l));) {
         if (walk_is_remote(l))
             im_post_add(s, w, slot, l);
         else
@@ -106,10 +103,7 @@ static void walk_push_message(struct wk_shard *s, struct im_walk *w, struct walk
     const bool had = w->delivery && w->delivery->part[slot] == IM_SLOT_HAD;
     const struct im_push push = im_walk_push(w, to->uid);
 
-    for (const struct wk_list *n = u->logins.next; n != &u->logins; n = n->next) {
-        const struct im_login *l = WK_CONTAINER(n, struct im_login, link);
-        if (l->locked_out)
-            continue;
+    for (const struct im_login *l = NULL; (l = im_next_recipient(u, l));) {
         const bool skips = im_parcel_skips(p, to->uid, l->conn, im_login_device(l));
         if (walk_is_remote(l)) {
             /* Its node skips the sender, too.  With equal lists parcels walk together there. */

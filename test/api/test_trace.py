@@ -92,7 +92,7 @@ class Trace(srv.Running, unittest.TestCase):
         self.assertNotIn("stored", answer)
         (row,) = answer["refused"]
         self.assertEqual((row["uid"], row["channel_id"], row["reason"]), ("ann", "g", 3))
-        self.assertIn("not among the subscribers", row["cause"])
+        self.assertRegex(row["cause"], "not among the subscribers.*the channel does not exist")
         for _ in range(12):
             last = ann.say("g", 2, "hi", number="no-1")
         self.ok(server, "/channel", {"channel_id": "g", "channel_type": 2, "subscribers": ["ann"]})

@@ -86,7 +86,8 @@ async function buildElement(from, to) {
   const small = { ...options, target: ['es2022', 'safari15'] };
   await esbuild.build({ ...small, entryNames, entryPoints: LAZY.map((name) => source(`${name}.ts`)) });
   small.plugins = [...small.plugins, builtAlready(await readdir(to))];
-  await esbuild.build({ ...small, entryPoints: [source('embed.ts'), source('unread.ts')] });
+  const mangleProps = /^(dropsAnswers|hasLine|hasUser|isConfirmed|mayWatch|askSoon)$/; // No other bundle sees these.
+  await esbuild.build({ ...small, mangleProps, entryPoints: [source('embed.ts'), source('unread.ts')] });
   await esbuild.build({ ...small, entryNames, entryPoints: [source('service.ts')] });
   const { metafile } = await esbuild.build({ ...options, splitting: true, entryNames, entryPoints: [source('frame.ts'), path.join(from, 'app.css')] });
   const built = await readdir(to);

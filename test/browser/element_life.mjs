@@ -216,6 +216,42 @@ const tests = {
     });
   },
 
+  async 'a token that is overtaken or late ends no chat, but a sign-in elsewhere does'() {
+    await host.write('seller', 'oriel', 'One');
+    await tabs('oriel', host.other, [host.page(host.other, '')], async (page) => {
+      const app = { overtaken: 3, lateMs: 0 };
+      await page.exposeFunction('newToken', async () => {
+        const session = await host.register('oriel');
+        if (app.overtaken-- > 0) await host.register('oriel');
+        await sleep(app.lateMs);
+        return session;
+      });
+      await page.evaluate(() => {
+        Object.assign(document.body.appendChild(document.createElement('wkim-chat')), { token: () => window.newToken() }).setAttribute('user', 'seller');
+      });
+      const online = async () => (await chatIn(page)).waitForSelector('.link-line[data-state="online"]', { state: 'attached' });
+      await showsNow(page, 'One');
+      await online();
+      const sockets = host.socketsOpened;
+      app.lateMs = 2000;
+      await page.$eval('wkim-chat', (chat) => { chat.token = () => window.newToken(); });
+      await eventually(() => host.socketsOpened > sockets, true);
+      await online();
+      await host.write('seller', 'oriel', 'Two');
+      await showsNow(page, 'One', 'Two');
+      assert.deepEqual(await heard(page, 'error'), []);
+      // A request that is refused would make the element ask the app, and so sign it in again.
+      await eventually(() => host.unread('oriel'), 0);
+      await page.route(`${host.api}/**`, (route) => route.abort());
+      await host.register('oriel');
+      await eventually(async () => (await heard(page, 'error')).map(({ code }) => code), ['session_ended']);
+      await page.unrouteAll();
+      Object.assign(app, { overtaken: Infinity, lateMs: 0 });
+      await page.click('wkim-chat button');
+      await eventually(async () => (await heard(page, 'error')).map(({ code }) => code), ['session_ended', 'token_refused']);
+    });
+  },
+
   async 'setting token and attributes again and again disturbs nothing'() {
     await host.write('seller', 'rena', 'Hello');
     await tabs('rena', host.other, [host.page(host.other, '')], async (page) => {

@@ -176,7 +176,7 @@ class WkimChat extends Shell {
     } else if (message.type === 'item') {
       this.#keep(message);
     } else if (message.type === 'renew') {
-      void life.check().then((fault) => frame.post({ type: 'renewed', failure: fault?.message }));
+      void life.renew().then((fault) => frame.post({ type: 'renewed', failure: fault?.message }));
     } else if (message.type === 'unread') {
       if (life.line) life.line.report(message.total);
       else life.count(message.total);
@@ -202,7 +202,8 @@ class WkimChat extends Shell {
     }
     frame.socket?.end();
     const socket = frame.socket = { id, end: (): void => undefined };
-    if (!life.isConfirmed || life.state !== 'in') await life.check();
+    if (life.state !== 'in') await life.check();
+    else if (!life.isConfirmed) await life.renew();
     const { line, session } = life;
     if (frame !== this.#frame || frame.socket !== socket) return;
     if (!line || !session?.token) {

@@ -8,7 +8,7 @@ import { site } from '../site.js';
 import { Store } from '../store.js';
 import { database, mayStore, noteDatabases, tabItems, takeItem } from './device.js';
 import { fault, type Fault } from './faults.js';
-import { INVITATION, isListed, type State, type ToElement, type ToFrame } from './messages.js';
+import { INVITATION, isListed, REFUSALS_MAX, type State, type ToElement, type ToFrame } from './messages.js';
 import { removeDatabases, scopeOf } from './names.js';
 import { Screen } from './screen.js';
 import { shareSockets, takeWire } from './socket.js';
@@ -19,7 +19,7 @@ const LATE_MS = 3000;
 const base = new URL('..', location.href).href;
 const config = { ...settings, client_api_url: base, client_api_port: true, backend_url: '' };
 const screen = new Screen((message) => post({ type: 'refused', code: 'chat_refused', message }));
-const [OVERTAKEN_MS, SUCCESSOR_MS, SUCCESSORS] = [15_000, 2000, 3];
+const refusedTokens = new Set<string>();
 const renewals: ((failure?: string) => void)[] = [];
 let app = '';
 let state: State;
@@ -27,7 +27,6 @@ let store: Store | undefined;
 /** Undefined until `offline` needs it, and null if it could not be loaded. */
 let caching: typeof Caching | null | undefined;
 let givenToken = '';
-let renewedAt = -Infinity;
 let tokenRefusal = '';
 let unread: number | undefined;
 let [isCached, isDrawn, isSynced, hasEnded] = [false, false, false, false];
@@ -40,29 +39,29 @@ function end(why: Fault): void {
   post({ type: 'ended', fault: why });
 }
 
-// The adapter calls this again when the server has refused the token.
+async function renew(): Promise<void> {
+  const failure = await new Promise<string | undefined>((done) => renewals.push(done) === 1 && post({ type: 'renew' }));
+  if (failure) throw Object.assign(new Error(failure), { temporary: true });
+}
+
+// The adapter calls this again when its token has expired or was refused.
 async function token(): Promise<string> {
-  if (state.session?.token === givenToken) {
-    const failure = await new Promise<string | undefined>((done) => renewals.push(done) === 1 && post({ type: 'renew' }));
-    if (failure) throw Object.assign(new Error(failure), { temporary: true });
-  }
-  if (givenToken) renewedAt = performance.now();
+  if (state.session?.token === givenToken) await renew();
   return givenToken = state.session?.token ?? '';
 }
 
-// Where each new token ends the old one, two tabs that ask the app at once overtake each other. The adapter gives up when a
-// renewed token is refused too, so such a request is repeated with the token that the other tab has got.
-async function authorized(url: string, init: RequestInit, successors = SUCCESSORS): Promise<Response> {
-  const response = await fetch(url, init);
-  const headers = new Headers(init.headers);
-  const used = headers.get('Authorization');
-  const current = (): string => `Bearer ${state.session?.token}`;
-  const wasRenewed = successors < SUCCESSORS || used === `Bearer ${givenToken}`;
-  if (response.status !== 401 || !successors || !wasRenewed || performance.now() - renewedAt > OVERTAKEN_MS) return response;
-  if (used === current()) await new Promise((done) => { setTimeout(done, SUCCESSOR_MS); });
-  if (!state.session || used === current()) return response;
-  headers.set('Authorization', current());
-  return authorized(url, { ...init, headers }, successors - 1);
+// Each request carries the newest token that any tab has got. Where a new token ends the old one, that can still be overtaken on its
+// way, so the adapter hears of a refusal only after several tokens in a row were refused, or when the app has no other.
+async function authorized(url: string, init: RequestInit): Promise<Response> {
+  const [headers, used] = [new Headers(init.headers), state.session?.token];
+  if (!used || store?.visitor || !headers.has('Authorization')) return fetch(url, init);
+  headers.set('Authorization', `Bearer ${used}`);
+  const response = await fetch(url, { ...init, headers });
+  if (response.ok) refusedTokens.clear();
+  if (response.status !== 401 || refusedTokens.size >= REFUSALS_MAX) return response;
+  refusedTokens.add(used);
+  if (used === state.session?.token) await renew();
+  return used === state.session?.token ? response : authorized(url, init);
 }
 
 // The adapter would try an unusable address for ever, and does not pass on why a token is refused.

@@ -3,7 +3,7 @@
 // The chats that are in view share it as guests, and count the unread messages themselves. Without any, the hub connects by itself,
 // and asks for the total whenever something arrives. It cannot read those messages, and does not need to.
 import type { Guests } from './guests.js';
-import type { FromService, Session, Wire, Wish } from './messages.js';
+import { type FromService, REFUSALS_MAX, type Session, type Wire, type Wish } from './messages.js';
 import { concat, CONNACK, CONNECT, DISCONNECT, EVENT, event, field, NO_PERSIST, number, packet, PING, PONG, Reader, readMessage, RECV, RECVACK,
   ROOM, SUCCESS, typeOf } from './packets.js';
 import settings from 'wkim-config';
@@ -13,6 +13,7 @@ const TICK_MS = 15_000;
 const COUNT_GAP_MS = 1000; // That keeps a busy chat within the user's rate limit.
 const POLL_MS = 60_000; // Hints can be lost.
 const KICK_MS = 1500;
+const AUTH_FAIL = 2;
 
 const random = (): string => btoa(String.fromCharCode(...crypto.getRandomValues(new Uint8Array(32))));
 
@@ -39,7 +40,9 @@ export class Hub {
   /** Each waits for the PONG to its PING. */
   readonly #pings: (() => void)[] = [];
   #wish?: Wish;
-  #tokenAt = 0;
+  /** The token that the socket has shown. */
+  #token?: string;
+  #kick?: ReturnType<typeof setTimeout>;
   #countedAt = 0;
   #failures = 0;
   #refusals = 0;
@@ -56,7 +59,6 @@ export class Hub {
 
   /** Without a wish, the hub ends. */
   want(wish?: Wish): void {
-    if (this.#wish && wish?.token !== this.#wish.token) this.#tokenAt = Date.now();
     this.#wish = wish;
     if (wish) return this.decide();
     clearInterval(this.#ticks);
@@ -82,8 +84,8 @@ export class Hub {
     const socket = this.socket = new WebSocket(address);
     let rest = concat();
     [this.secret, this.#isKicked, socket.binaryType] = [secret, false, 'arraybuffer'];
-    socket.onopen = () => this.send(packet(CONNECT, 0, [VERSION, WEB], field(this.#device), field(this.uid), field(this.#wish?.token ?? ''),
-      number(Date.now(), 8), field(publicKey)));
+    socket.onopen = () => this.send(packet(CONNECT, 0, [VERSION, WEB], field(this.#device), field(this.uid),
+      field(this.#token = this.#wish?.token ?? ''), number(Date.now(), 8), field(publicKey)));
     socket.onclose = () => this.#lose();
     socket.onmessage = ({ data }) => {
       this.#isSilent = false;
@@ -119,7 +121,8 @@ export class Hub {
     const { socket } = this;
     if (socket) socket.onclose = socket.onmessage = null;
     socket?.close();
-    this.socket = this.secret = this.connack = undefined;
+    clearTimeout(this.#kick);
+    this.socket = this.secret = this.connack = this.#kick = undefined;
     this.#pings.length = 0;
     this.#isSilent = false;
   }
@@ -157,7 +160,7 @@ export class Hub {
       return answer;
     } catch (error) {
       const { status, message: why } = error as Error & { status?: number };
-      if (status === 401 && token === this.#wish?.token) this.post(++this.#refusals > 4 ? { type: 'refused', uid, why } : { type: 'renew', uid });
+      if (status === 401 && token === this.#wish?.token) this.post(++this.#refusals > REFUSALS_MAX ? { type: 'refused', uid, why } : { type: 'renew', uid });
       return undefined;
     }
   }
@@ -184,7 +187,9 @@ export class Hub {
     const [type, reader] = [typeOf(data), new Reader(data)];
     if (type === PONG) return this.#pings.shift()?.();
     if (type === DISCONNECT) return this.#kicked(data);
-    if (type === CONNACK && reader.bytes()[(data[0] & 1) + 8] === SUCCESS) {
+    const reason = type === CONNACK && reader.bytes()[(data[0] & 1) + 8];
+    if (reason === AUTH_FAIL && this.#failures < REFUSALS_MAX) return this.#lose();
+    if (reason === SUCCESS) {
       [this.connack, this.#failures] = [data, 0];
       this.send(event('message_updates.enable', { enabled: true, changes: true, positions: true }));
     } else if (type === RECV) {
@@ -197,15 +202,16 @@ export class Hub {
     return this.decide(type === CONNACK || (type === RECV && !(data[0] & NO_PERSIST)) || (type === EVENT && Boolean(reader.field()) && /_updated$/.test(reader.text())));
   }
 
-  // Asking the app for a token can itself end the connection that has the old one. The new token arrives at about the same time.
+  // Asking the app for a token can itself end the connection that has the old one. The new token arrives before that, or soon after.
   #kicked(data: Uint8Array): void {
-    const socket = this.socket as WebSocket;
-    socket.onclose = null;
-    setTimeout(() => {
-      if (socket !== this.socket) return;
-      this.#isKicked = Date.now() - this.#tokenAt > 2 * KICK_MS;
-      if (this.#isKicked) this.guests?.take(data);
-      this.#lose();
-    }, KICK_MS);
+    const isReplaced = /other device|其他设备/.test(new TextDecoder().decode(data));
+    if (isReplaced && this.#token !== this.#wish?.token) return this.#lose();
+    if (isReplaced && (!this.#kick || this.#wish?.isAsking)) {
+      (this.socket as WebSocket).onclose = null;
+      return void (this.#kick = setTimeout(() => this.#kicked(data), KICK_MS));
+    }
+    this.#isKicked = true;
+    this.guests?.take(data);
+    return this.#lose();
   }
 }

@@ -1,7 +1,7 @@
 // Moves an element through the states of states.ts. A sign-in belongs to the browser, so what one element learns reaches all others.
 import { ask, type Source, underWay } from './asking.js';
 import type { Fault } from './faults.js';
-import { Line, type Member } from './line.js';
+import { announce, Line, type Member, questions } from './line.js';
 import type { Session } from './messages.js';
 import { service } from './servant.js';
 import { type State, STATES } from './states.js';
@@ -23,6 +23,7 @@ const PROPERTY_MS = 1000; // A framework may set `token` after it has inserted t
 const ASK_GAP_MS = 1000; // It may also set it at each render.
 const HOLD_MS = 3000; // An app may call signOut() before it has ended its own session.
 const RETRY_MS_MAX = 30_000;
+const RIVAL_MS = 5000; // A tab can close or freeze before it has its answer.
 
 const lives = new Set<Life>();
 const users = (): string[] => [...lives].flatMap((life) => life.known?.uid ?? []);
@@ -136,10 +137,21 @@ export class Life implements Member {
 
   /** Asks the app, and resolves when the element has followed the answer. The result is why there was none. */
   check(): Promise<Fault | undefined> {
-    const checking: Promise<Fault | undefined> = this.#checking ??= this.#ask().finally(() => {
+    if (this.#checking) return this.#checking;
+    const id = Math.random();
+    announce(id, RIVAL_MS);
+    const checking: Promise<Fault | undefined> = this.#checking = this.#ask().finally(() => {
       if (this.#checking === checking) this.#checking = undefined;
+      announce(id, 0);
     });
     return checking;
+  }
+
+  /** Like check(), but another element's answer will do. A new token may end the one before it, so two that ask at once defeat each other. */
+  async renew(): Promise<Fault | undefined> {
+    const [known, turn, until] = [this.known, this.#turn, Date.now() + RIVAL_MS];
+    while (questions.size && !this.#checking && Date.now() < until) await new Promise((done) => { setTimeout(done, 50); });
+    return turn === this.#turn && (this.#checking || known === this.known) ? this.check() : undefined;
   }
 
   signOut(): Promise<void> {

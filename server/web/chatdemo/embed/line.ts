@@ -13,14 +13,16 @@ export interface Member {
   /** Whether it is a chat that is about to connect. */
   isAwake(): boolean;
   count(total: number): void;
-  /** Asks the app for the token again. */
-  check(): unknown;
+  /** Gets a newer token. */
+  renew(): unknown;
   fail(fault: Fault): void;
 }
 
 const SETTLE_MS = 200; // A stronger claim arrives by then.
 const QUIET_MS = 4000;
 const lines = new Map<string, Line>();
+/** The questions to the app that are under way, in all tabs. */
+export const questions = new Set<number>();
 
 function outranks(a: Claim, b: Claim): boolean {
   return (Number(a.isVisible) - Number(b.isVisible) || a.term - b.term || Number(a.id < b.id)) > 0;
@@ -161,7 +163,8 @@ export class Line {
 
   #tellHub(): void {
     const wish = this.#holds && this.token
-      ? { token: this.token, isVisible: !document.hidden, expectsChat: [...this.members].some((member) => member.isAwake()) } : undefined;
+      ? { token: this.token, isVisible: !document.hidden, isAsking: questions.size > 0,
+        expectsChat: [...this.members].some((member) => member.isAwake()) } : undefined;
     const text = JSON.stringify(wish) ?? '';
     if (text === this.#told) return;
     this.#told = text;
@@ -173,7 +176,19 @@ export class Line {
   }
 }
 
-listen((news) => news.type === 'came' || news.type === 'left' || lines.get(news.uid)?.hear(news));
+function note(id: number, ms = 0): void {
+  questions[ms ? 'add' : 'delete'](id);
+  if (ms) setTimeout(note, ms, id);
+  for (const line of lines.values()) line.update();
+}
+
+/** Tells all tabs that a question to the app is under way, for at most this much longer. */
+export function announce(id: number, ms: number): void {
+  publish({ type: 'asking', id, ms });
+  note(id, ms);
+}
+
+listen((news) => (news.type === 'asking' ? note(news.id, news.ms) : news.type === 'came' || news.type === 'left' || lines.get(news.uid)?.hear(news)));
 
 servant.onMessage = (message) => {
   const line = 'uid' in message && lines.get(message.uid);
@@ -183,7 +198,7 @@ servant.onMessage = (message) => {
   } else if (message.type === 'total') {
     line.report(message.total);
   } else if (message.type === 'renew') {
-    for (const member of line.members) member.check();
+    for (const member of line.members) member.renew();
   } else if (message.type === 'refused') {
     for (const member of line.members) member.fail({ code: 'token_refused', message: message.why });
   }

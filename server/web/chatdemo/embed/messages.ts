@@ -82,10 +82,15 @@ export type ToElement =
   /** The frame itself shows that it cannot open a chat. */
   | { type: 'refused'; code: string; message: string };
 
+/** So many tokens in a row may be refused because newer ones have ended them. */
+export const REFUSALS_MAX = 4;
+
 /** What a tab that holds a user's connection wants of it. */
 export interface Wish {
   token: string;
   isVisible: boolean;
+  /** A tab is asking the app, so a new token may come. */
+  isAsking: boolean;
   /** A chat in this tab is in view, and so will connect. */
   expectsChat: boolean;
 }

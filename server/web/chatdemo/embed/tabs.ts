@@ -24,10 +24,12 @@ export type SignInNews =
   /** A sign-in has ended, by signOut() if `isFinal`. Without a uid, it is everybody's. */
   | { type: 'left'; uid?: string; isFinal: boolean };
 
+type News = LineNews | SignInNews | { type: 'asking'; id: number; ms: number };
+
 const tabs = window.BroadcastChannel && new BroadcastChannel(`wkim-chat ${FOLDER}`);
 
-export const publish = (news: LineNews | SignInNews): void => tabs?.postMessage(news);
+export const publish = (news: News): void => tabs?.postMessage(news);
 
-export function listen(listener: (news: LineNews | SignInNews) => void): void {
+export function listen(listener: (news: News) => void): void {
   tabs?.addEventListener('message', ({ data }) => listener(data));
 }

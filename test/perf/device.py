@@ -13,6 +13,7 @@ import time
 from collections.abc import Iterator
 from typing import Any
 
+from fast_keys import FastKeys
 from programs import Failed, Node
 
 import socket_api  # programs.py has put test/api on the path
@@ -132,7 +133,7 @@ class Device:
             self.connack = await self.ask(wkproto.connect_frame(self.uid, VERSION, 0, "phone", self.token,
                                                                 key=PUBLIC_KEY))
         self.turn = asyncio.Lock()  # one request at a time
-        self.keys: wkproto.Keys | None = None  # derived at the first send: that takes longer than the login
+        self.keys: FastKeys | None = None  # They are derived at the first send.
         self.entrance = node
 
     async def connect_api(self) -> tuple[asyncio.StreamReader, asyncio.StreamWriter]:
@@ -183,7 +184,7 @@ class Device:
 
     async def send(self, channel: Json, payload: bytes) -> Json:
         number, name, kind = os.urandom(16).hex(), channel["channel_id"], channel["channel_type"]
-        self.keys = self.keys or wkproto.Keys(KEY, self.connack["serverKey"], self.connack["salt"])
+        self.keys = self.keys or FastKeys(KEY, self.connack["serverKey"], self.connack["salt"])
         sealed = self.keys.seal(payload)
         signature = self.keys.sign(1, number, name, kind, sealed)
         body = (struct.pack(">BI", 0, 1) + wkproto.text(number) + wkproto.text(name) + struct.pack(">BI", kind, 0) +

@@ -59,6 +59,11 @@ export const EXPIRED = { status: 403, body: 'Request has expired', header() {} }
 export const never = () => new Promise(() => {});
 let lastTimer, lastLimit;
 
+async function byHttp({ url, method, headers, body }) {
+  const response = await fetch(url, { method, headers, body: typeof body === 'object' ? new Uint8Array(await body.arrayBuffer()) : body });
+  return { status: response.status, body: await response.text(), header: (name) => response.headers.get(name) };
+}
+
 // Notes the newest timer, in both runtimes. When a PUT begins, that is its limit of silence.
 export function watchTimers() {
   if (lastTimer) return;
@@ -174,14 +179,14 @@ export class Device {
   }
 
   // `limits` are the options of the cache; null opens a tab without one. `release` is another adapter, with its `cache`.
-  // With `outbox`, the storage is passed as that option.
+  // With `outbox`, the storage is passed as that option. This adapter in Node.js uses its socket, and the others have a `platform`.
   async open({ run = RUNS[1], limits = {}, release, outbox, ...options } = {}) {
     const token = await this.server.token(this.uid, 1);
     const tab = Object.assign(new App(run, this.server), { paths: [], page: Object.assign(new EventTarget(), { hidden: false, defaultView: new EventTarget() }) }, release);
     tab.asksBeforeLeaving = () => !tab.page.defaultView.dispatchEvent(new Event('beforeunload', { cancelable: true }));
     tab.hide = (hidden = true) => Object.assign(tab.page, { hidden }).dispatchEvent(new Event('visibilitychange'));
-    const request = async ({ url, method, headers, body }, onAbort, onProgress, onReceived) => {
-      const [limit, wait] = [lastTimer, new Wait()];
+    const through = (make) => async (request, onAbort, onProgress, onReceived) => {
+      const [{ url, method, body }, limit, wait] = [request, lastTimer, new Wait()];
       const path = method === 'PUT' ? 'PUT' : new URL(url).pathname;
       await this.gate?.(path, tab);
       const answer = this.answer?.(path);
@@ -190,14 +195,21 @@ export class Device {
       tab.paths.push(path);
       const given = method === 'PUT' && await this.put?.({ url, body, onAbort, onProgress, limit, waitOut: () => limit.cleared || limit.fire() });
       if (given) return given;
-      const response = await fetch(url, { method, headers, body: typeof body === 'object' ? new Uint8Array(await body.arrayBuffer()) : body });
-      const whole = { status: response.status, body: await response.text(), header: (name) => response.headers.get(name) };
+      const whole = await make(request);
       const link = method !== 'PUT' && LINKS[this.link?.(path)];
       return !link || link(wait, onReceived) ? whole : never();
     };
+    const platform = { request: through(byHttp) };
     this.tabs.push(tab);
-    return tab.install(this.uid, { listens: false, token: this.token ? () => this.token(token) : token, page: tab.page, platform: { request }, cache: limits ? tab.cache(this.storage(tab), limits) : undefined,
-      outbox: outbox && this.storage(tab), ...options });
+    tab.install(this.uid, { listens: false, token: this.token ? () => this.token(token) : token, page: tab.page, platform: run.bare || release ? platform : undefined,
+      cache: limits ? tab.cache(this.storage(tab), limits) : undefined, outbox: outbox && this.storage(tab), ...options });
+    const { context, context: { socketRequests: carrier } } = tab.chat;
+    if (carrier) {
+      const make = carrier.request.bind(carrier);
+      carrier.request = through((request) => make(request, () => {}));
+      context.given = platform; // for uploads
+    }
+    return tab;
   }
 
   close(tab) {

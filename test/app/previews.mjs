@@ -29,12 +29,11 @@ function open(uid, options, blocked) {
   const c = Object.assign(new App(RUNS.find(({ bare }) => !bare), server), { bytes: 0, blocked });
   const released = new Promise((go) => { c.release = go; });
   apps.push(c);
-  c.install(uid, { ...options, async fetch(url, init) {
+  c.install(uid, { ...options, async around({ url }, make) {
     if (c.blocked?.test(url)) await released;
-    const response = await fetch(url, init);
-    const body = await response.text();
-    c.bytes += body.length;
-    return new Response(body, response);
+    const response = await make();
+    c.bytes += response.body.length;
+    return response;
   } });
   c.list = c.chat.observe.conversations();
   c.preview = (id) => c.list.getSnapshot().find(({ channel }) => channel.channelID === id)?.lastMessage;

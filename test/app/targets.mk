@@ -22,7 +22,8 @@ app: server web app-packages s3-tools ## the adapter with both SDKs; the demo th
 	  "sh test/network.sh node test/app/shown.mjs" "sh test/network.sh node test/app/photos.mjs" \
 	  "sh test/network.sh node test/app/unread.mjs" "sh test/network.sh node test/app/previews.mjs" \
 	  "sh test/network.sh node test/app/requests.mjs" "sh test/network.sh python3 test/perf/test_app_user.py" \
-	  "sh test/network.sh node test/app/offline.mjs" "sh test/network.sh node test/app/package.mjs"
+	  "sh test/network.sh node test/app/offline.mjs" "sh test/network.sh node test/app/package.mjs" \
+	  "sh test/network.sh node test/app/socket.mjs"
 
 app-long: server web app-packages ## the demo on a chat of 100,000 messages, more random walks of the timeline and the element, and 5,000 viewers (root)
 	$(call install_deps,$(DEPS_BROWSER))

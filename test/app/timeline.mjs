@@ -34,12 +34,11 @@ async function open(uid, id, run = RUNS[1]) {
     const held = gate = Object.assign([], { pattern, release() { gate = undefined; held.splice(0).forEach((go) => go()); } });
     return held;
   };
-  return c.install(uid, { listens: false, async fetch(url, init) {
+  return c.install(uid, { listens: false, async around({ url }, make) {
     c.paths.push(new URL(url).pathname);
-    const response = await fetch(url, init);
-    const body = await response.text();
+    const response = await make();
     if (gate?.pattern.test(url)) await new Promise((go) => gate.push(go));
-    return new Response(body, response);
+    return response;
   } }).synced();
 }
 

@@ -27,16 +27,15 @@ async function say(from, id, content, { root, to, ...payload } = {}) {
   return data.message_seq;
 }
 
-// `c.requests` is the number of its HTTP requests that are under way.
+// `c.requests` is the number of its requests that are under way.
 function open(uid, id, options = {}) {
   const c = Object.assign(new App(RUNS[1], server), { requests: 0, paths: [], online: true });
   apps.push(Object.assign(c, { room: c.channel(id, 2), listed: () => c.sdk.conversationManager.findConversation(c.room) }));
-  return c.install(uid, { listens: false, ...options, async fetch(url, init) {
+  return c.install(uid, { listens: false, ...options, async around({ url }, make) {
     c.requests++;
     c.paths.push(new URL(url).pathname);
     try {
-      const response = await fetch(url, init);
-      return new Response(await response.text(), response);
+      return await make();
     } finally {
       setImmediate(() => c.requests--); // after the request that follows from this one has begun
     }
@@ -262,8 +261,8 @@ try {
     const held = [];
     let holds = false;
     apps.push(c);
-    await c.install('rae', { async fetch(url, init) {
-      const response = await fetch(url, init);
+    await c.install('rae', { async around({ url }, make) {
+      const response = await make();
       if (holds && url.includes('/conversation/')) await new Promise((release) => held.push(release));
       return response;
     } }).synced();

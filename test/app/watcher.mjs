@@ -18,10 +18,10 @@ export function shownInThreads(message) {
 export class Watcher extends App {
   static async of(server, uid, options = {}) {
     const w = Object.assign(new Watcher(RUNS.find(({ bare }) => !bare), server), { requests: [], pages: [], open: 0 });
-    w.install(uid, { listens: false, ...options, async fetch(url, init) {
+    w.install(uid, { listens: false, ...options, around({ url }, make) {
       w.requests.push(new URL(url).pathname);
       w.open++;
-      return fetch(url, init).finally(() => w.open--);
+      return make().finally(() => w.open--);
     } });
     w.sdk.eventManager.addEventListener(({ type, dataJson }) => type === 'messages_changed' && dataJson.to && w.pages.push(dataJson));
     w.sdk.eventManager.addEventListener(({ type, dataJson }) => { if (type === 'message_updates.shown') w.shownCount = dataJson.count; });

@@ -11,7 +11,7 @@ const [RECVACK, EVENT] = [6, 12];
 const SHORT_MS = 5000; // Longer timers are the poll and the connection's checks.
 const [sent, heard] = [[], []];
 const timers = new Set();
-const { fetch: realFetch, setTimeout: realSet, clearTimeout: realClear } = globalThis;
+const { setTimeout: realSet, clearTimeout: realClear } = globalThis;
 const pause = () => new Promise((done) => realSet(done, 20));
 let [requests, chat, timeline, close] = [0];
 
@@ -24,12 +24,6 @@ globalThis.WebSocket = class extends WebSocket {
     else if (bytes[0] >> 4 === RECVACK) sent.push(['RECVACK', null]);
     super.send(data);
   }
-};
-globalThis.fetch = async (address, init) => {
-  sent.push([new URL(address).pathname, JSON.parse(init.body ?? null)]);
-  requests++;
-  const response = await realFetch(address, init);
-  return new Response(await response.arrayBuffer().finally(() => requests--), response);
 };
 globalThis.setTimeout = (call, ms = 0, ...values) => {
   const timer = realSet(() => {
@@ -44,6 +38,16 @@ globalThis.clearTimeout = (timer) => {
   realClear(timer);
 };
 
+// Whether they go through the socket or by HTTP.
+function recordRequests(carrier) {
+  const make = carrier.request.bind(carrier);
+  carrier.request = (request, ...callbacks) => {
+    sent.push([new URL(request.url).pathname, JSON.parse(request.body ?? null)]);
+    requests++;
+    return make(request, ...callbacks).finally(() => requests--);
+  };
+}
+
 const once = (subscribe) => new Promise((done) => { const stop = subscribe(() => done(stop())); });
 
 const calls = {
@@ -52,6 +56,7 @@ const calls = {
       chat.im.connect();
     } else {
       chat = install(sdk, { url, uid, token, deviceFlag: 0 });
+      recordRequests(chat.context.socketRequests);
       chat.im.eventManager.addEventListener(({ type }) => heard.push(type));
       chat.im.chatManager.addMessageListener(({ send }) => send || heard.push('message'));
     }

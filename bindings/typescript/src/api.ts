@@ -13,9 +13,9 @@ export interface ApiOptions {
   token: string | (() => string | Promise<string>);
   /** The device flag that the token was issued for. The default, 1, is web. */
   deviceFlag?: number;
-  /** Makes the HTTP requests. The default uses `fetch`. */
+  /** Makes the HTTP requests. The default uses `fetch`. With one, no request goes through the WebSocket. */
   platform?: Platform;
-  /** Replaces the global `fetch` for the client API, but not for uploads. */
+  /** Replaces the global `fetch` for the client API, but not for uploads. With one, no request goes through the WebSocket. */
   fetch?: (url: string, init: RequestInit) => Promise<Response>;
 }
 
@@ -93,9 +93,11 @@ function wantedToken(): WantedToken {
 
 const requestsOf = new WeakMap<ClientApi, Requests>();
 
-/** Lets the owner of a socket say whether the server is there. */
-export function followSocket(api: ClientApi, connected: () => boolean): void {
-  (requestsOf.get(api) as Requests).reachable = connected;
+/** Lets the owner of a socket say whether the server is there, and carry the requests. */
+export function followSocket(api: ClientApi, connected: () => boolean, carrier?: Platform): void {
+  const requests = requestsOf.get(api) as Requests;
+  requests.reachable = connected;
+  requests.platform = carrier ?? requests.platform;
 }
 
 const renewalOf = new WeakMap<ClientApi, () => Promise<void>>();

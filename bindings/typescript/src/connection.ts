@@ -49,7 +49,7 @@ export class Connection {
       return packet;
     });
     this.keepDeviceId();
-    followSocket(context.api, () => this.manager.connected());
+    this.shareSocket();
     context.onClose(() => {
       clearTimeout(this.timer);
       this.opening?.stop();
@@ -65,6 +65,17 @@ export class Connection {
     if (this.manager.connected()) return this.liveness.probe();
     this.manager.onlyDisconnect(); // An attempt that is under way may hang on the old network.
     this.manager.connect();
+  }
+
+  // The SDK tells no listener of a socket that it closes itself.
+  private shareSocket(): void {
+    const { context, manager } = this;
+    const onlyDisconnect = manager.onlyDisconnect.bind(manager);
+    followSocket(context.api, () => manager.connected(), context.socketRequests);
+    context.replace(manager, 'onlyDisconnect', () => {
+      context.socketRequests?.end();
+      onlyDisconnect();
+    });
   }
 
   // The SDK makes up a new one for each socket. The server would then count a dead socket toward the user's limit for
@@ -151,10 +162,14 @@ export class Connection {
 
   private statusChanged(status: wk.ConnectStatus, reason: number): void {
     const { Connected, ConnectFail, ConnectKick } = this.context.sdk.ConnectStatus;
+    const { socketRequests } = this.context;
+    socketRequests?.end();
     if (status === Connected) {
       this.failures = 0;
       this.tokenRefused = false;
-      this.manager.send(eventFrame('message_updates.enable', '{"enabled":true,"changes":true,"positions":true}'));
+      const wishes = { enabled: true, changes: true, positions: true, requests: socketRequests && true };
+      this.manager.send(eventFrame('message_updates.enable', JSON.stringify(wishes)));
+      if (this.manager.connected()) socketRequests?.asked(); // An earlier listener may have disconnected.
       this.enterOnline();
     } else if (status === ConnectFail || status === ConnectKick) {
       this.manager.needReconnect = RETRIED_REASONS.includes(reason) && !(reason === AUTH_FAIL && this.tokenRefused);

@@ -8,6 +8,7 @@ import { type Platform, fetchPlatform } from './platform.js';
 import type { ChannelProfile } from './profiles.js';
 import type { RoomState } from './rooms.js';
 import { Slots, TRANSFERS_EACH_WAY } from './slots.js';
+import type { SocketRequests } from './socket_requests.js';
 import { type AnswerChange, type StreamChange, Streams } from './streams.js';
 
 export const LIVE = 9;
@@ -90,6 +91,8 @@ export class Context {
   knownChats = (): wk.Channel[] => [];
   /** Only with the option `cache`. */
   device?: Device;
+  /** Only without the options `fetch` and `platform`. */
+  socketRequests?: SocketRequests;
   closed = false;
   readonly streams: Streams = new Streams(this);
 

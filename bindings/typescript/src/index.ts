@@ -29,6 +29,7 @@ import { installReceiving } from './receiving.js';
 import { Replies } from './replies.js';
 import { Rooms } from './rooms.js';
 import { Sending } from './sending.js';
+import { SocketRequests } from './socket_requests.js';
 import { recallFrom } from './spam.js';
 import { checkSpelling } from './spelling.js';
 import { RoomStatuses } from './status.js';
@@ -148,8 +149,11 @@ class Chat {
     this.sync = new Sync(this.context, this.profiles, options.commands ?? false);
     this.sync.conversations.previewBytes = options.previewBytes;
     Object.assign(this.im.config, { uid: options.uid, deviceFlag: this.api.deviceFlag });
-    this.connection = new Connection(this.context, new Liveness(this.context, () => this.sending.bytesOnWire), options.wsUrl);
     const { url, uid } = options;
+    const bytesOnWire = (): number => this.sending.bytesOnWire;
+    // The app's own functions may add headers or lead to a gateway, so they see every request.
+    if (!options.fetch && !options.platform) this.context.socketRequests = new SocketRequests(this.context, url, bytesOnWire);
+    this.connection = new Connection(this.context, new Liveness(this.context, bytesOnWire), options.wsUrl);
     this.push = new PushRegistrations(this.context, scopeOf(url, uid));
     this.context.device = options.cache?.attach({ context: this.context, sync: this.sync, profiles: this.profiles, url, uid });
     this.outbox = openOutbox(this.context, options);

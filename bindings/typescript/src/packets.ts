@@ -5,6 +5,7 @@ import type { Context } from './context.js';
 
 export const SUCCESS = 1;
 const [UNDECODABLE, NOT_ALLOWED, SYSTEM_ERROR, RATE_LIMIT] = [9, 11, 15, 22];
+const EVENT = 12;
 const ANSWER_MS = 30_000;
 const BYTES_PER_MS = 10; // of the slowest link
 const BODY_MAX = 1024 * 1024; // A node closes the connection that sends a longer packet.
@@ -42,12 +43,20 @@ export function frameOrReason(context: Context, packet: wk.SendPacket): Uint8Arr
   }
 }
 
-/** The SDK 1.3 cannot encode an EVENT: type and length, an empty id, the name, a zero timestamp and the data, both in ASCII. */
-export function eventFrame(name: string, data: string): Uint8Array {
-  const body = `\0\0\0${String.fromCharCode(name.length)}${name}${'\0'.repeat(8)}${data}`;
-  const head = [0xc0];
+/** The SDK 1.3 cannot encode an EVENT: type and length, the id, the name, a zero timestamp and the data, with a character for each byte. */
+export function eventFrame(name: string, data: string, id: string = ''): Uint8Array {
+  const body = `\0${String.fromCharCode(id.length)}${id}\0${String.fromCharCode(name.length)}${name}${'\0'.repeat(8)}${data}`;
+  const head = [EVENT << 4];
   for (let rest = body.length; rest; rest >>= 7) head.push(rest > 127 ? rest & 127 | 128 : rest);
   return concat(head, fromLatin1(body));
+}
+
+/** The fields of an EVENT, without a copy of its data. Undefined for any other packet. */
+export function readEvent(packet: Uint8Array): { id: string; type: string; data: Uint8Array } | undefined {
+  if (packet[0] >> 4 !== EVENT) return undefined;
+  let at = packet.findIndex((byte, i) => i > 0 && byte < 128) + 1;
+  const text = (): string => toLatin1(packet.subarray(at + 2, at += 2 + (packet[at] << 8 | packet[at + 1])));
+  return { id: text(), type: text(), data: packet.subarray(at + 8) };
 }
 
 export function transferMs(bytes: number): number {

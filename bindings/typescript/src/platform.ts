@@ -87,16 +87,20 @@ function counting(body: Blob | ArrayBuffer, onProgress: (sent: number) => void):
   return Object.assign(new Blob([blob], { type: blob.type }), { stream });
 }
 
-/** React Native's `fetch` has no streams, and gives a response only when it is complete. */
-async function textOf(response: Response, onReceived?: () => void): Promise<string> {
-  if (!onReceived || typeof response.body?.getReader !== 'function' || typeof TextDecoder === 'undefined') return response.text();
-  const [reader, decoder] = [response.body.getReader(), new TextDecoder()];
+export async function readText(stream: ReadableStream<Uint8Array>, onReceived?: () => void): Promise<string> {
+  const [reader, decoder] = [stream.getReader(), new TextDecoder()];
   for (let text = ''; ;) {
-    onReceived();
+    onReceived?.();
     const { done, value } = await reader.read();
     if (done) return text + decoder.decode();
     text += decoder.decode(value, { stream: true });
   }
+}
+
+/** React Native's `fetch` has no streams, and gives a response only when it is complete. */
+function textOf(response: Response, onReceived?: () => void): Promise<string> {
+  if (!onReceived || typeof response.body?.getReader !== 'function' || typeof TextDecoder === 'undefined') return response.text();
+  return readText(response.body, onReceived);
 }
 
 /** For browsers, Node.js and React Native. */

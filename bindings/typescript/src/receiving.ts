@@ -46,7 +46,7 @@ function installFraming(context: Context): void {
     for (const packet of packetsOf(connectManager.ws ?? connectManager, data)) {
       if (context.closed) return; // A listener may sign out, and the remaining packets are not for the next user.
       try {
-        connectManager.onPacket(packet);
+        if (!context.socketRequests?.take(packet)) connectManager.onPacket(packet);
       } catch (error) {
         context.report(error);
         return connectManager.reConnect();

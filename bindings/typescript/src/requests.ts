@@ -26,7 +26,7 @@ export class Requests {
   /** By route, while its last response has been slow to begin. */
   private readonly slowRoutes = new Map<string, Patience>();
 
-  constructor(private readonly platform: Platform) {}
+  constructor(public platform: Platform) {}
 
   /** Resolves with a response of any status, or rejects with an `Unanswered`. */
   async make(request: HttpRequest): Promise<HttpResponse> {

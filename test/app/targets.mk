@@ -49,6 +49,7 @@ app-platforms: server app-packages s3-tools ## a uni-app H5 build in Chromium; e
 perf-client: server app-packages ## a history page on the client port against the API port; an app's start, and a large file, with and without the cache
 	$(call install_deps,wrk python3-jwt $(DEPS_BROWSER))
 	@sh test/network.sh python3 test/app/bench.py
+	@sh test/network.sh node test/app/bench_answer.mjs
 	@sh test/browser/run.sh --version >/dev/null
 	@sh test/network.sh node test/app/bench_start.mjs
 	@sh test/network.sh node test/app/bench_file.mjs

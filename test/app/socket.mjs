@@ -78,6 +78,33 @@ const CASES = {
     assert.deepEqual(c.events.filter((type) => /^re(quest|sponse)/.test(type)), []);
     assert.ok(c.events.includes('message_updates.ready'));
   },
+  async 'with a known address, /route is asked only after a failure'() {
+    const c = await (await open({ wsUrl: server.ws })).synced();
+    const reconnect = async (cause) => {
+      await c.away(cause);
+      return byHttp.splice(0).filter((path) => path === '/route').length;
+    };
+    assert.deepEqual([[...byHttp], await reconnect(() => {})], [[], 0]);
+    c.socket.terminate();
+    await eventually('it is back', () => c.syncs === 3);
+    assert.deepEqual([byHttp.splice(0).includes('/route'), await reconnect(() => {})], [true, 0]);
+  },
+  async 'a stale token or address costs no wait, and the app does not hear of it'() {
+    const c = await (await open({ token: async () => {
+      await server.post('/user/token', { uid: `user${users}`, token: 'fresh', device_flag: 1 });
+      return 'fresh';
+    } })).synced();
+    c.states.length = 0;
+    await c.away(() => server.post('/user/token', { uid: c.uid, token: 'replaced', device_flag: 1 }));
+    await c.away(() => { c.chat.connection.address = 'ws://127.0.0.1:5401'; });
+    assert.deepEqual([c.states.map(({ status }) => status), c.links.includes('waiting'), c.errors],
+      [Array(2).fill(c.names.ConnectStatus.Connected), false, []]);
+  },
+  async 'a wrong token ends the attempts, also with a known address'() {
+    const c = await open({ wsUrl: server.ws, token: 'wrong' });
+    await eventually('it fails', () => c.links.includes('failed'));
+    assert.deepEqual([c.errors, c.links.includes('waiting')], [['unauthorized'], false]);
+  },
   async 'without an offer, requests go by HTTP'() {
     const unknown = (frame) => Buffer.from(Buffer.from(frame).toString('latin1').replace('"requests"', '"whatever"'), 'latin1');
     const c = await open({ change: (frame, name) => (name === 'message_updates.enable' ? unknown(frame) : frame) });

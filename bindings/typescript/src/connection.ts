@@ -34,9 +34,14 @@ export class Connection {
   private tokenRefused = false;
   /** The text of the packet being handled, if that is a DISCONNECT. The SDK passes on only its code. */
   private farewell?: string;
+  /** The address of the last attempt, or at first the app's. Any failure or loss of the connection drops it. */
+  private address?: string;
+  /** The attempt has gone to that address without asking /route, which is the only request that needs a second connection. */
+  private isShortcut = false;
 
   constructor(private readonly context: Context, private readonly liveness: Liveness, private readonly wsUrl?: string) {
     this.manager = context.im.connectManager;
+    this.address = wsUrl;
     const listener = (status: wk.ConnectStatus, reason?: number): void => this.statusChanged(status, reason ?? 0);
     this.manager.addConnectStatusListener(listener);
     context.replace(context.im.config.provider, 'connectAddrCallback', (open) => void this.attempt(open));
@@ -49,6 +54,7 @@ export class Connection {
       return packet;
     });
     this.keepDeviceId();
+    this.hideFailedShortcuts();
     this.shareSocket();
     context.onClose(() => {
       clearTimeout(this.timer);
@@ -63,6 +69,7 @@ export class Connection {
   check(): void {
     if (this.context.closed || !this.manager.needReconnect || !this.link) return;
     if (this.manager.connected()) return this.liveness.probe();
+    this.address = undefined;
     this.manager.onlyDisconnect(); // An attempt that is under way may hang on the old network.
     this.manager.connect();
   }
@@ -75,6 +82,18 @@ export class Connection {
     context.replace(manager, 'onlyDisconnect', () => {
       context.socketRequests?.end();
       onlyDisconnect();
+    });
+  }
+
+  // A stale address or token is no news for the app: /route replaces it, or names the fault.
+  private hideFailedShortcuts(): void {
+    const { manager } = this;
+    const notify = manager.notifyConnectStatusListeners.bind(manager);
+    this.context.replace(manager, 'notifyConnectStatusListeners', (...news) => {
+      if (manager.connected()) this.isShortcut = false;
+      if (!this.isShortcut) return notify(...news);
+      manager.needReconnect = true;
+      return this.retry();
     });
   }
 
@@ -100,10 +119,14 @@ export class Connection {
     }
   }
 
-  private enter(next: ConnectionState, timeout?: () => void, ms?: number): void {
+  private wait(timeout?: () => void, ms?: number): void {
     clearTimeout(this.timer);
     this.opening?.stop();
     this.timer = timeout && setTimeout(timeout, ms);
+  }
+
+  private enter(next: ConnectionState, timeout?: () => void, ms?: number): void {
+    this.wait(timeout, ms);
     this.link = next;
     this.context.emit('connection', next);
   }
@@ -118,15 +141,16 @@ export class Connection {
   private async attempt(open: (address: string) => void): Promise<void> {
     const { api, im } = this.context;
     const link: ConnectionState = { state: 'connecting' };
+    const known = this.context.socketRequests && this.address;
     this.manager.onlyDisconnect();
+    this.isShortcut = Boolean(known);
     this.enter(link);
     const current = (): boolean => this.link === link && this.manager.needReconnect && !this.context.closed;
     try {
-      const route = await api.get<{ ws_addr: string; wss_addr: string }>('/route', {}, 1);
+      const address = known || await this.route();
       const token = await api.token();
-      const address = this.wsUrl || route.wss_addr || route.ws_addr;
-      if (!address) throw new Error('/route names no WebSocket address: set external.wssAddr');
       if (!current()) return;
+      this.address = address;
       im.config.token = token;
       this.opening = new Silence((ms) => {
         if (current()) this.failed(new ApiError(0, 'network', `the WebSocket at ${address} has not answered for ${seconds(ms)}`));
@@ -137,7 +161,15 @@ export class Connection {
     }
   }
 
+  private async route(): Promise<string> {
+    const route = await this.context.api.get<{ ws_addr: string; wss_addr: string }>('/route', {}, 1);
+    const address = this.wsUrl || route.wss_addr || route.ws_addr;
+    if (!address) throw new Error('/route names no WebSocket address: set external.wssAddr');
+    return address;
+  }
+
   private failed(error: unknown): void {
+    this.isShortcut = false;
     if (this.failures === 0) this.context.emit('error', error);
     if (error instanceof ApiError && error.status === 401) this.end('failed', AUTH_FAIL);
     else if (error instanceof ApiError && error.code === 'user_banned') this.end('failed', BANNED);
@@ -147,16 +179,20 @@ export class Connection {
   /** `reason` is that of a refusal. */
   private retry(reason: number = 0): void {
     if (!this.manager.needReconnect || this.link?.state === 'waiting') return;
-    const ms = backoffMs(this.failures++);
     const wasConnected = this.manager.connected();
+    const again = (): unknown => this.manager.needReconnect && this.manager.connect();
+    this.address = undefined;
     this.manager.onlyDisconnect();
-    this.enter({ state: 'waiting', seconds: ms / 1000, ...reason > 0 && { reason } }, () => this.manager.needReconnect && this.manager.connect(), ms);
+    if (this.isShortcut) return this.wait(again, 0);
+    const ms = backoffMs(this.failures++);
+    this.enter({ state: 'waiting', seconds: ms / 1000, ...reason > 0 && { reason } }, again, ms);
     // The SDK tells its own listeners only of a socket that the other side has closed.
     if (wasConnected && !this.context.closed) this.manager.notifyConnectStatusListeners(0);
   }
 
   private end(state: 'kicked' | 'failed', reason: number): void {
     this.manager.needReconnect = false;
+    this.address = undefined;
     this.enter({ state, reason, ...state === 'kicked' && this.farewell && { text: this.farewell } });
   }
 

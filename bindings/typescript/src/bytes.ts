@@ -9,10 +9,10 @@ const SEQUENCE = new RegExp('(?:[\xc2-\xdf]|\xe0[\xa0-\xbf]|\xed[\x80-\x9f]|[\xe
   + '|(?:\xf0[\x90-\xbf]|[\xf1-\xf3][\x80-\xbf]|\xf4[\x80-\x8f])[\x80-\xbf])[\x80-\xbf]|[\x80-\xff]', 'g');
 
 /** One character for each byte. */
-export function toLatin1(bytes: ArrayLike<number>): string {
+export function toLatin1(bytes: Uint8Array | number[]): string {
   let text = '';
   for (let at = 0; at < bytes.length; at += CHUNK) {
-    text += String.fromCharCode(...Array.prototype.slice.call(bytes, at, at + CHUNK));
+    text += String.fromCharCode.apply(null, (bytes as number[]).slice(at, at + CHUNK));
   }
   return text;
 }
@@ -22,7 +22,7 @@ export function fromLatin1(text: string): Uint8Array {
 }
 
 /** Bytes that are not UTF-8 become U+FFFD. */
-export function toText(bytes: ArrayLike<number>): string {
+export function toText(bytes: Uint8Array | number[]): string {
   const raw = toLatin1(bytes);
   try {
     return decodeURIComponent(escape(raw));

@@ -35,7 +35,7 @@ async function open({ texts = ['hello'], change, ...options } = {}) {
     if (changed) send(changed);
   };
   c.sdk.eventManager.addEventListener(({ type }) => c.events.push(type));
-  c.page = (tries) => c.chat.api.post(PAGE, { ...group(uid), start_message_seq: 1, limit: 100 }, tries);
+  c.page = (tries) => c.chat.api.post(PAGE, { ...group(uid), limit: 100 }, tries);
   c.unread = async () => (await server.post(UNREAD, { uid })).total;
   apps.push(c);
   return c.install(uid, { token: await server.token(uid, 1), ...options });

@@ -54,6 +54,7 @@ class AppUser(Device):
         self.shown: Key | None = None
         self.seen = 0  # in the shown chat, if the server does not know it yet
         self.marks: list[tuple[Key, int]] = []  # that are on their way
+        self.knows_address = False  # as the adapter does after an earlier session of the same program
         self.lacks_state = False  # the server does not know include_state
         self.timers: dict[str, asyncio.TimerHandle] = {}
         self.tasks: set[asyncio.Task[None]] = set()
@@ -64,8 +65,10 @@ class AppUser(Device):
 
     async def sign_in(self, node: Node) -> None:
         await self.log_in(node)
-        await self.post("route", "/route", None)
-        self.tell("message_updates.enable", {"enabled": True, "changes": True, "positions": True})
+        if not self.knows_address:
+            await self.post("route", "/route", None)
+        self.knows_address = True
+        self.tell("message_updates.enable", {"enabled": True, "changes": True, "positions": True, "requests": True})
         self.show(self.shown)
         await self.hints_ready.wait()
         await self.catch_up(lists=True)

@@ -3,7 +3,7 @@
 import assert from 'node:assert/strict';
 import { execFileSync } from 'node:child_process';
 import { createHmac } from 'node:crypto';
-import { once } from 'node:events';
+import { EventEmitter, once } from 'node:events';
 import { existsSync, readFileSync, readdirSync, writeFileSync } from 'node:fs';
 import { createServer } from 'node:https';
 import { setTimeout as sleep } from 'node:timers/promises';
@@ -18,8 +18,24 @@ const PHONE = { width: 390, height: 844 };
 const WAIT_MS = 90000; // The adapter finds a lost hint within a minute.
 
 class Tab {
+  // Emits the route of each POST that succeeds, through the socket or by HTTP.
+  successes = new EventEmitter();
+
   constructor(page) {
     this.page = page;
+    page.on('response', (r) => r.request().method() === 'POST' && r.ok() && this.successes.emit(new URL(r.url()).pathname));
+    page.on('websocket', (socket) => this.watchRequests(socket));
+  }
+
+  watchRequests(socket) {
+    const routes = new Map();
+    socket.on('framesent', ({ payload }) => {
+      const [, id, route] = /([\w.]{1,32})\0\x07request\0{8}POST (\S+)/.exec(payload.toString('latin1')) ?? [];
+      if (id) routes.set(id, route);
+    });
+    socket.on('framereceived', ({ payload }) => {
+      for (const [, id] of payload.toString('latin1').matchAll(/([\w.]{1,32})\0\x08response\0{8}200/g)) this.successes.emit(routes.get(id));
+    });
   }
 
   find(selector, text) {
@@ -59,23 +75,26 @@ class Tab {
 
   // Waits until the node has accepted the request that `action` causes.
   async accepted(route, action) {
-    await Promise.all([this.page.waitForResponse((r) => r.url().endsWith(route) && r.request().method() === 'POST' && r.ok()), action()]);
+    await Promise.all([once(this.successes, route, { signal: AbortSignal.timeout(WAIT_MS) }), action()]);
   }
 
-  // Clicks two chats, of which the first is slow to open, because the request to `route` is held back.
+  // Clicks two chats, of which the first is slow to open, because the socket's answer to `route` is held back.
   async overtakes(route, first, second) {
     await Promise.all([first, second].map((name) => this.sees('nav button', name)));
     await this.page.evaluate(async ([path, ...names]) => {
-      const [{ fetch: plain }, { now }] = [window, Date];
+      const [{ send }, { now }] = [WebSocket.prototype, Date];
+      const textOf = (bytes) => new TextDecoder().decode(bytes);
       const click = (name) => [...document.querySelectorAll('nav button')].find((button) => button.textContent.startsWith(name)).click();
       const opens = (name) => new Promise((done) => new MutationObserver(() => document.querySelector('h2').textContent === name && done())
         .observe(document.querySelector('h2'), { childList: true }));
       const held = new Promise((done) => {
-        window.fetch = async (url, init) => {
-          if (!url.endsWith(path)) return plain(url, init);
-          window.fetch = plain;
-          const { status, headers, ...response } = await plain(url, init).then(async (r) => ({ status: r.status, headers: r.headers, body: await r.text() }));
-          return { status, headers, text: () => new Promise((release) => done(() => release(response.body))) };
+        WebSocket.prototype.send = function holdAnswer(frame) {
+          const [, id] = new RegExp(`([\\w.]{1,32}\0)\x07request\0{8}POST ${path}\\s`).exec(textOf(frame)) ?? [];
+          const { onmessage } = this;
+          send.call(this, frame);
+          if (!id) return;
+          WebSocket.prototype.send = send;
+          this.onmessage = (event) => (textOf(event.data).includes(id) ? done(() => onmessage(event)) : onmessage(event));
         };
       });
       const button = [...document.querySelectorAll('nav button')].find(({ textContent }) => textContent.startsWith(names[1]));

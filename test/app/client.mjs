@@ -93,12 +93,13 @@ export class App extends JsClient {
 
   // Signs in, without waiting. `page` stands in for a browser's document, which the adapter looks up at this moment only.
   // An app that `listens` to `update` shows every chat that it has loaded.
-  // In Node.js, `around` gets each request to the client API, and a function that makes it, through the socket or by HTTP.
+  // `around` gets each request to the client API, and a function that makes it, through the socket or by HTTP.
   install(uid, { deviceFlag = 1, page, listens = true, around, ...options } = {}) {
+    const platform = this.bare ? this.adapter.uniPlatform(request) : undefined;
     if (page) this.scope.document = page;
     Object.assign(this, { uid, updates: [], errors: [], links: [], syncs: 0 });
     this.chat = this.adapter.install(this.names, { url: `http://${this.node.options.clientApi.addr}`, uid, deviceFlag,
-      platform: this.bare ? this.adapter.uniPlatform(request) : undefined,
+      platform,
       token: async () => {
         await this.node.post('/user/token', { uid, token: `t${++this.tokens}`, device_flag: deviceFlag });
         return `t${this.tokens}`;
@@ -106,9 +107,9 @@ export class App extends JsClient {
       ...options });
     delete this.scope.document;
     if (around) {
-      const carrier = this.chat.context.socketRequests;
+      const carrier = this.chat.context.socketRequests ?? platform;
       const make = carrier.request.bind(carrier);
-      carrier.request = (request, ...callbacks) => around(request, () => make(request, ...callbacks));
+      carrier.request = (asked, ...callbacks) => around(asked, () => make(asked, ...callbacks));
     }
     if (listens) this.chat.on('update', (update) => this.updates.push(update));
     if (process.env.LOSE) this.lose((event) => event.dataJson?.updates && Math.random() < Number(process.env.LOSE));

@@ -394,7 +394,7 @@ async function observing() {
     const program = `import { createRequire } from 'node:module'; import net from 'node:net'; import { install } from 'wkim-client';
       const sockets = [];
       const relay = net.createServer((near) => {
-        if (sockets.push(near.on('error', () => {})) === 1) return near.destroy();
+        if (sockets.push(near.on('error', () => {})) <= 2) return near.destroy(); // without /route, and then with it
         near.pipe(net.connect(${new URL(server.ws).port}, '127.0.0.1').on('error', () => {}).unref()).pipe(near);
       });
       await new Promise((done) => relay.listen(0, '127.0.0.1', done));
@@ -403,7 +403,7 @@ async function observing() {
         wsUrl: 'ws://127.0.0.1:' + relay.address().port, uid: 'cut', token: '${await server.token('cut', 1)}' });
       chat.on('connection', ({ state }) => console.info(state));
       chat.on('synced', () => {
-        if (sockets.length === 2) return sockets[1].resetAndDestroy();
+        if (sockets.length === 3) return sockets[2].resetAndDestroy();
         chat.close();
         relay.close();
       });`;

@@ -10,7 +10,8 @@ const [PAGE, UNREAD, READ] = ['/channel/messagesync', '/conversations/unread', '
 const server = await Server.one({ storage: { sync: false }, files: (await mockBucket()).files,
   clientApi: { addr: '127.0.0.1:5400', selfService: true, requestsPerSecond: 1000 } });
 const realFetch = fetch;
-const [apps, byHttp] = [[], []];
+const apps = [];
+const byHttp = []; // the routes of the newest user's HTTP requests
 const group = (id) => ({ channel_id: id, channel_type: 2 });
 const say = (id, content) => server.send('ann', id, 2, { type: 1, content }, { wait: 1, header: { red_dot: 1 } });
 const nameOf = (frame) => (frame[0] >> 4 === 12 ? /([a-z_.]+)\0{8}/.exec(Buffer.from(frame).toString('latin1'))?.[1] : undefined);
@@ -18,7 +19,7 @@ const outcome = (promise) => promise.then(() => 'done', ({ code, message }) => c
 let users = 0;
 
 globalThis.fetch = (url, init) => {
-  if (init?.headers?.['X-WK-Uid']) byHttp.push(new URL(url).pathname);
+  if (init?.headers?.['X-WK-Uid'] === `user${users}`) byHttp.push(new URL(url).pathname);
   return realFetch(url, init);
 };
 
@@ -41,11 +42,11 @@ async function open({ texts = ['hello'], change, ...options } = {}) {
   return c.install(uid, { token: await server.token(uid, 1), ...options });
 }
 
-// Keeps back the frames of one event. Each item is a function that sends one, and `release` sends all from then on.
+// Keeps back the frames of one event. `release` sends them, and all from then on.
 function hold(c, event) {
   const held = [];
-  c.change = (frame, name) => (name === event ? void held.push(() => c.socket.send(frame)) : frame);
-  return Object.assign(held, { release() { c.change = undefined; held.forEach((send) => send()); } });
+  c.change = (frame, name) => (name === event ? void held.push(Buffer.from(frame)) : frame);
+  return Object.assign(held, { release() { c.change = undefined; held.forEach((frame) => c.socket.send(frame)); } });
 }
 
 const contents = ({ messages }) => messages.map(({ payload }) => JSON.parse(Buffer.from(payload, 'base64')).content);
@@ -206,6 +207,19 @@ const CASES = {
       assert.match(`${(await once).code}: ${(await once).message}`, /^network: the response of \S+ broke off: Error: the WebSocket has closed$/);
       assert.deepEqual(contents(await repeated), texts);
     }
+  },
+  async 'reads that the next connect repeats cause no error when their socket ends'() {
+    const [c, told] = [await (await open()).synced(), new Set()];
+    await server.post('/channel', { channel_id: 'stage', channel_type: 9, open: 1 });
+    await c.chat.rooms.join('stage');
+    const held = hold(c, 'request');
+    c.chat.rooms.watch('stage', () => told.add('room'));
+    c.chat.people.watch(['ann'], () => told.add('presence'));
+    await eventually('both have left', () => ['/group/info', '/user/presence'].every((path) => held.some((frame) => frame.includes(path))));
+    c.change = undefined;
+    await c.away(() => {});
+    await eventually('both are read', () => told.size === 2);
+    assert.deepEqual(c.errors, []);
   },
   async 'a request that waits for the offer goes by HTTP if the socket ends first'() {
     const c = await open({ change: (frame, name) => (name === 'message_updates.enable' ? undefined : frame) });

@@ -48,7 +48,7 @@ export class People {
         told = String(states);
       } catch (error) {
         if (error instanceof ApiError && !error.temporary) clearTimeout(timer); // until the next connect
-        context.emit('error', error);
+        if (context.im.connectManager.connected()) context.emit('error', error); // Otherwise the next connect asks again.
       }
     };
     const off = context.on('connection', () => void poll());

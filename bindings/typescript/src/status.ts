@@ -101,6 +101,7 @@ export class RoomStatuses {
     } catch (error) {
       if (!current()) return;
       watch.meanwhile = undefined;
+      if (!context.im.connectManager.connected()) return; // The next join reads it.
       if (error instanceof ApiError && error.temporary) this.readLater(watch, backoffMs(failures), failures + 1);
       // A viewer who may no longer read the room hears of that through the event `room`.
       if (!failures && (error as ApiError).code !== 'channel_not_accessible') context.emit('error', error);

@@ -30,11 +30,11 @@ class Tab {
   watchRequests(socket) {
     const routes = new Map();
     socket.on('framesent', ({ payload }) => {
-      const [, id, route] = /([\w.]{1,32})\0\x07request\0{8}POST (\S+)/.exec(payload.toString('latin1')) ?? [];
+      const [, id, route] = /([\w.]{1,32})\0.request\0{8}POST (\S+)/.exec(payload.toString('latin1')) ?? [];
       if (id) routes.set(id, route);
     });
     socket.on('framereceived', ({ payload }) => {
-      for (const [, id] of payload.toString('latin1').matchAll(/([\w.]{1,32})\0\x08response\0{8}200/g)) this.successes.emit(routes.get(id));
+      for (const [, id] of payload.toString('latin1').matchAll(/([\w.]{1,32})\0.response\0{8}200/g)) this.successes.emit(routes.get(id));
     });
   }
 

@@ -12,8 +12,9 @@ static bool overload_is_behind(const struct wk_overload_period *p, uint64_t now_
     const bool catches_up = sends < p->sends_at_first;
     const bool is_done_soon = sends * (now_ms - p->began_ms) <= p->answers * SOON_MS;
     const bool is_mostly_slow = 2 * p->slow_answers > p->answers;
+    const bool copes = !p->was_always_full && (catches_up || is_done_soon);
 
-    return sends >= MANY_SENDS && !catches_up && !is_done_soon && is_mostly_slow;
+    return sends >= MANY_SENDS && !copes && is_mostly_slow;
 }
 
 static void overload_end_period(struct wk_overload *o, uint64_t now_ms, uint64_t sends)

@@ -5,7 +5,8 @@
  * But a slow answer proves no overload: the machine may stall, or a leader may be missing. So a
  * shard judges periods, each of which begins with an answer, and sheds load in two cases:
  *   - For two periods, it has many SENDs and does not catch up. At its pace they would take over a
- *     second, and most answers are slow, so that a single silent slot is not the cause.
+ *     second, and most answers are slow, so that a single silent slot is not the cause. While
+ *     senders wait, their SENDs are not counted, so neither a fall nor the pace proves anything.
  *   - For four periods, senders wait at every answer because its memory for input is full.
  *
  * It then keeps half as much under way as was needed to begin, so that it stays busy and goes on

@@ -145,6 +145,17 @@ static void a_few_long_messages_that_keep_the_memory_full_are_an_overload(void *
     assert_false(refuses());
 }
 
+static void a_backlog_that_falls_because_senders_wait_is_no_recovery(void **state)
+{
+    (void)state;
+    backlog.sends = 2 * MANY;
+    backlog.senders_wait = true;
+    answer(10, SLOW_MS, -1);
+    assert_false(refuses());
+    answer(1, SLOW_MS, -1);
+    assert_true(refuses());
+}
+
 static void bursts_that_fill_the_memory_do_not_add_up(void **state)
 {
     (void)state;
@@ -204,6 +215,7 @@ int main(void)
         TEST(nothing_is_refused_during_an_election_or_while_the_shard_catches_up),
         TEST(a_slot_that_does_not_answer_in_time_refuses_nothing_for_the_others),
         TEST(a_few_long_messages_that_keep_the_memory_full_are_an_overload),
+        TEST(a_backlog_that_falls_because_senders_wait_is_no_recovery),
         TEST(bursts_that_fill_the_memory_do_not_add_up),
         TEST(cpu_time_is_short_from_a_third_of_the_cores_down_to_an_eighth),
         TEST(the_parts_of_the_memory_follow_its_limit),

@@ -65,6 +65,8 @@ NO_ROW = {
         "/group/join /group/disband /room/join /room/leave /messages/retention /message/event /message/syncack "
         "/message/update /message/revoke /message/reaction /message/pin /channel/read /file/upload /push/register "
         "/push/unregister",
+    "it carries the routes, and test_socket_requests.py compares its answers with those of HTTP":
+        "requests.ready request request.more response response.more",
 }
 OPTIONS = {"clientApi": {"selfService": True}, "storage": {"sync": False},
            "customerService": {"visitorsOn": True},

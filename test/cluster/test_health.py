@@ -28,7 +28,8 @@ DOWN, MAJORITY, DISK = "one-node-is-down", "the-majority-is-lost", "the-disk-is-
 LINK = "a-link-between-two-nodes-is-down"
 CERTIFICATE, REFUSED, CLOCK = "a-certificate-expires", "connections-are-refused", "a-clock-is-wrong"
 # `status` still exits with 0
-EARLY = {"certificate_expiring", "disk_low", "webhook_lag", "clock_offset", "clock_undecided", "clock_stepped"}
+EARLY = {"certificate_expiring", "disk_low", "webhook_lag", "clock_offset", "clock_undecided", "clock_stepped",
+         "setting_differs"}
 OUTAGE = "slots_without_leader node_offline:-1 node_offline:-2 recovery_possible"
 
 # ready: /readyz of each node: + is 200, - is 503, x is not asked. problems: key, or key:index of its node.

@@ -3,8 +3,10 @@
 # A folder without a layer of its own (http/api) belongs to the room above it.
 # A room includes only rooms listed here for it (all of a lower layer) and its own headers.
 ROOMS := base quota crypto raft wal shard peer proto store members bundle foreign loop session cluster backup backup/job control link config \
-	im im/channel im/owner im/records im/user im/conversation im/command im/deliver im/message im/event im/history im/holder im/feed im/update im/group im/import im/search im/push im/erasure im/people im/view im/remind im/machine \
-	hook node node/conn node/api node/files node/health node/settings node/offline net listen sim sim/api \
+	im im/channel im/files im/files/calls im/owner im/records im/user im/conversation im/command im/deliver im/message im/event im/history im/holder im/feed im/update im/group im/import im/search im/push im/erasure im/people im/view im/remind im/machine \
+	hook node node/conn node/api node/api/files node/files node/health node/settings node/offline \
+	node/backup node/directory node/notify node/peers node/recovery node/removal node/send node/service node/support \
+	net listen sim sim/api \
 	jwt config/load outbound remote registry plugin fulltext http http/api http/auth http/client http/health http/manager http/metrics http/transfer service
 # Only wkim_service and wkim_config_load need these.  libwkim-node lacks them.
 SERVICE_ROOMS := jwt config/load outbound remote registry plugin fulltext http service
@@ -35,6 +37,8 @@ LAYER_im/channel      := 5
 LAYER_im/owner        := 5
 LAYER_im/records      := 5
 LAYER_im/conversation := 6
+LAYER_im/files        := 6
+LAYER_im/files/calls  := 9
 LAYER_im/user         := 6
 LAYER_im/search       := 10
 LAYER_im/command      := 7
@@ -73,11 +77,11 @@ LAYER_service  := 19
 # make layers also checks the symbols that each object uses.  These files have another layer than their folder:
 # all parts of the node send requests through api.c, and these two are clients of the API.
 PART_OF_node/api/api := node
-PART_OF_node/eraser  := node/api
-PART_OF_node/merge   := node/api
+PART_OF_node/removal/eraser := node/api
+PART_OF_node/recovery/merge := node/api
 # The only upward calls: these files create, stop and free these modules.
-OWNED_BY_node/plain := outbound
-OWNED_BY_node/api/import_files := outbound
+OWNED_BY_node/settings/plain := outbound
+OWNED_BY_node/api/files/import_files := outbound
 OWNED_BY_node/files/objects := outbound
 OWNED_BY_node/node := node/conn node/api listen
 OWNED_BY_node/stop := node/conn node/api listen
@@ -104,6 +108,8 @@ USES_link    := base crypto quota net shard loop peer cluster
 USES_control := base shard raft store cluster members
 USES_im      := base quota shard proto store cluster crypto
 USES_im/channel      := base quota crypto shard proto store cluster im
+USES_im/files        := base crypto shard proto store cluster im im/channel
+USES_im/files/calls  := base shard proto store cluster im im/channel im/files im/message
 USES_im/owner        := base quota shard proto store cluster im
 USES_im/records      := base shard proto store cluster im
 USES_im/conversation := base shard proto store cluster im im/channel
@@ -111,27 +117,27 @@ USES_im/user         := base shard proto store cluster im im/channel im/owner
 USES_im/search       := base shard proto store cluster im im/event im/channel
 USES_im/command      := base shard proto store cluster im im/channel im/conversation
 USES_im/deliver      := base shard proto store cluster im im/channel im/owner im/user im/conversation
-USES_im/message      := base quota crypto shard proto store cluster im im/channel im/user im/command im/deliver
+USES_im/message      := base quota crypto shard proto store cluster im im/files im/channel im/user im/command im/deliver
 USES_im/event        := base shard proto store cluster im im/channel im/deliver im/message
-USES_im/history      := base shard proto store cluster im im/channel im/deliver im/event im/message
+USES_im/history      := base shard proto store cluster im im/files im/channel im/deliver im/event im/message
 USES_im/push         := base shard proto store cluster im im/channel im/conversation im/user im/deliver im/message im/event
 USES_im/feed         := base shard proto store cluster im im/channel im/event
 USES_im/holder       := base shard proto store cluster im im/channel im/owner im/user im/deliver
-USES_im/update       := base crypto shard proto store cluster im im/channel im/deliver im/message im/event im/user im/conversation
+USES_im/update       := base crypto shard proto store cluster im im/files im/channel im/deliver im/message im/event im/user im/conversation
 USES_im/group        := base shard proto store cluster im im/channel im/deliver im/message im/history im/update
 USES_im/import       := base shard proto store cluster im im/channel im/user im/conversation im/command im/message im/event \
 	im/records im/update
-USES_im/erasure      := base shard proto store cluster im im/channel im/conversation im/event im/user im/message im/history im/update
+USES_im/erasure      := base shard proto store cluster im im/files im/channel im/conversation im/event im/user im/message im/history im/update
 USES_im/people       := base crypto shard proto store cluster im im/channel im/conversation im/user im/deliver im/message im/update
 USES_im/view         := base shard proto store cluster im im/channel im/history im/update
 USES_im/remind       := base shard proto store cluster im im/channel im/conversation im/message im/event
-USES_im/machine      := base quota shard proto store cluster im im/channel im/owner im/user im/conversation im/command im/deliver im/message im/push \
-	im/event im/feed im/update im/group im/history im/holder im/import im/records im/erasure im/people im/search im/view im/remind
+USES_im/machine      := base quota shard proto store cluster im im/files im/channel im/owner im/user im/conversation im/command im/deliver im/message im/push \
+	im/files/calls im/event im/feed im/update im/group im/history im/holder im/import im/records im/erasure im/people im/search im/view im/remind
 USES_hook    := base quota shard proto store
-USES_node    := base quota net crypto raft wal shard peer proto store loop session cluster link control members config im im/channel im/message im/event im/feed im/update im/erasure im/import im/remind hook backup
+USES_node    := base quota net crypto raft wal shard peer proto store loop session cluster link control members config im im/files im/channel im/message im/event im/feed im/update im/erasure im/import im/remind hook backup
 USES_listen  := base crypto quota proto net node
 USES_node/conn := base net crypto shard proto loop session cluster im im/owner node
-USES_node/api  := base quota config crypto shard proto store cluster im im/erasure im/event im/feed im/update im/import im/records im/search bundle foreign backup node im/conversation im/channel
+USES_node/api  := base quota config crypto shard proto store cluster im im/files im/erasure im/event im/feed im/update im/import im/records im/search bundle foreign backup node im/conversation im/channel
 USES_node/offline := base wal store cluster backup im im/channel im/records node
 USES_sim       := base shard wal store cluster
 USES_sim/api   := base config node sim

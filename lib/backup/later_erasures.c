@@ -148,7 +148,7 @@ static void erasures_visit(struct search *s, const char *folder, const char *sta
     free(entries);
 }
 
-/* ---- the audit log (node/audit.c) ------------------------------------------------------------ */
+/* ---- the audit log (node/support/audit.c) ---------------------------------------------------- */
 
 static void erasures_note_entry(struct search *s, const json_t *entry)
 {

@@ -19,7 +19,7 @@
 #include "config/first_start.h"
 #include "im/directory.h"
 #include "store/backend.h"
-#include "im/owner.h"
+#include "im/tenure.h"
 
 #define MARKER "RESTORING" /* a file in the data directory, until all is on disk */
 #define REPLICAS_NAME WK_LIT("restored_replicas") /* a node row of one byte */
@@ -509,7 +509,7 @@ static int restore_locked(struct restore *r, const char *data_dir)
         rc = restore_log(r, log);
     if (rc == WKIM_OK)
         rc = wk_restore_files_copy(&r->files, r->newest.unix_ms, r->err);
-    if (rc == WKIM_OK && !wk_folder_put(data_dir, IM_OWNER_HOME, WK_LIT("0\n")))
+    if (rc == WKIM_OK && !wk_folder_put(data_dir, IM_TENURE_HOME, WK_LIT("0\n")))
         rc = wk_backup_errno(r->err, data_dir);
     if (rc == WKIM_OK) /* or the node would take its next start for an upgrade */
         (void)wk_first_start_note(data_dir, wk_clock_wall_ms(NULL));

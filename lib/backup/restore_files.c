@@ -16,7 +16,7 @@
 #include "base/folder.h"
 #include "base/mem.h"
 #include "base/sized.h"
-#include "im/owner.h"
+#include "im/tenure.h"
 #include "im/restored.h"
 
 static int files_find_source(struct wk_restore_files *f, bool is_folder, wkim_error *err)
@@ -114,13 +114,13 @@ static int files_compare_one(struct wk_restore_files *f, wkim_slice key, uint64_
 static void files_note_place(struct wk_restore_files *f, uint8_t column, wkim_slice rows)
 {
     struct wk_cursor c = wk_cursor(rows);
-    struct im_owner record;
+    struct im_tenure record;
     wkim_slice key, value;
     uint8_t table;
 
     while (f->to && wk_later_next_row(column, &c, &table, &key, &value))
-        if (table == WK_LATER_OWNER && key.n == 1 && key.p[0] == IM_OWNER_OF_FOLDER &&
-            im_owner_decode(&record, value) == WKIM_OK)
+        if (table == WK_LATER_TENURE && key.n == 1 && key.p[0] == IM_TENURE_OF_FOLDER &&
+            im_tenure_decode(&record, value) == WKIM_OK)
             f->place = record.place;
 }
 

@@ -343,7 +343,7 @@ bool wk_cluster_is_outdated(const struct wk_cluster *c);
 #define WK_CLUSTER_OUTDATED                                                                        \
     "an old copy of the data was restored: keep it, and begin with an empty dataDir only if the "  \
     "others serve all slots"
-/* While this node gives way to another cluster (node/second_cluster.c), the slots that it
+/* While this node gives way to another cluster (node/peers/second_cluster.c), the slots that it
  * leads refuse writes: the two histories could never be put together.  Any thread */
 void wk_cluster_set_apart(struct wk_cluster *c, bool is);
 bool wk_cluster_is_apart(const struct wk_cluster *c);

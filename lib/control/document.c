@@ -23,7 +23,7 @@ static int document_store(struct wk_control *k, const struct wk_members *m, bool
 
     if (rc != WKIM_OK)
         return rc;
-    /* A single node's data has had no document, so node/level.c does not see this rise. */
+    /* A single node's data has had no document, so node/peers/level.c does not see this rise. */
     if (k->holds && before < WK_LEVEL_FLOOR)
         wk_log(k->opt.log, WK_LOG_WARN, "node", "level_raised",
                "from=%u to=%u text=\"the data now needs " WK_LEVEL_FLOOR_RELEASE " or later, and "

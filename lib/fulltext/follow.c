@@ -6,7 +6,7 @@
 
 #include <wkim/feed.h>
 
-#include "node/feed.h"
+#include "node/service/feed.h"
 #include "node/node.h"
 #include "proto/content.h"
 

@@ -8,7 +8,7 @@
 #include "cluster/watch.h"
 #include "fulltext/internal.h"
 #include "node/node.h"
-#include "node/removal.h"
+#include "node/removal/removal.h"
 
 enum wk_fulltext_trouble wk_fulltext_trouble(const struct wk_fulltext *f)
 {

@@ -6,7 +6,7 @@
 #include "http/route.h"
 #include "http/text.h"
 #include "base/logger.h"
-#include "node/restore.h"
+#include "node/backup/restore.h"
 
 #include <string.h>
 #include <time.h>

@@ -4,7 +4,7 @@
 #include <stdio.h>
 
 #include "http/route.h"
-#include "node/people.h"
+#include "node/service/people.h"
 
 /* Reported pictures come from the origin of the bucket. */
 #define POLICY                                                                                     \

@@ -14,7 +14,7 @@
 #include "http/text.h"
 #include "node/cluster.h"
 #include "node/node.h"
-#include "node/ready.h"
+#include "node/health/ready.h"
 
 #include <stdio.h>
 #include <stdlib.h>

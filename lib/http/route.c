@@ -2,7 +2,7 @@
 
 #include "base/slice.h"
 #include "http/text.h"
-#include "node/ready.h"
+#include "node/health/ready.h"
 
 #include <string.h>
 

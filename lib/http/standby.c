@@ -14,7 +14,7 @@
 #include "base/slice.h"
 #include "base/thread.h"
 #include "http/listen.h"
-#include "node/ready.h"
+#include "node/health/ready.h"
 #include "proto/proxy.h"
 
 #define QUIET_MS 10000

@@ -1,4 +1,4 @@
-/* File ids, and the requests about files.  channel/file_records.h explains their records. */
+/* File ids, and the requests about files.  files/file_records.h explains their records. */
 #ifndef WK_IM_FILE_REQUESTS_H
 #define WK_IM_FILE_REQUESTS_H
 #include <wkim/file.h>
@@ -119,6 +119,23 @@ IM_REQUEST(im_file_list, IM_FILE_LIST_FIELDS)
     X(str, id) X(str, content_type) X(varint, bytes) X(str, from_uid) X(u64, message_id) \
     X(varint, seq) X(varint, timestamp_ms)
 IM_REQUEST(im_file_listed, IM_FILE_LISTED_FIELDS)
+
+/* Where the next page begins; from_seq is 0 after the last one.  The peer protocol carries it
+ * beside the answer's bytes, and only these two functions know that. */
+struct im_file_cursor {
+    uint64_t from_seq, skip;
+};
+
+static inline void im_file_cursor_put(struct wk_call *answer, struct im_file_cursor next)
+{
+    answer->number[0] = next.from_seq;
+    answer->number[1] = next.skip;
+}
+
+static inline struct im_file_cursor im_file_cursor_of(const struct wk_call *answer)
+{
+    return (struct im_file_cursor){ .from_seq = answer->number[0], .skip = answer->number[1] };
+}
 
 /* The leader's settings.  after_ms is files.deleteAfter, and 0 keeps the bytes. */
 /* Unless `resume` is empty, it has (str key)*: only their queues are read, each from that key. */

@@ -91,8 +91,8 @@ IM_REQUEST(im_invite, IM_INVITE_FIELDS)
 /* An entry, for each user with a higher role or a mute, or who stays out.  absent: 0 for a member,
  * else 1, or from level 5 IM_STAYS_OUT: users cannot add them. */
 #define IM_STAYS_OUT 2
-#define IM_STANDING_FIELDS(X) X(uid, uid) X(u8, role) X(u8, absent) X(varint, mute_until)
-IM_REQUEST(im_standing, IM_STANDING_FIELDS)
+#define IM_ENTRY_FIELDS(X) X(uid, uid) X(u8, role) X(u8, absent) X(varint, mute_until)
+IM_REQUEST(im_entry, IM_ENTRY_FIELDS)
 /* clang-format on */
 
 /* In number[1] of a failed call; the numbers travel between nodes. */

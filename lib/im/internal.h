@@ -573,8 +573,16 @@ enum wk_call_result im_read_slowly(struct im_slot *is, struct wk_call *c, im_rea
 enum wk_call_result im_read_for_user(struct im_slot *is, struct wk_call *c, wkim_slice uid,
                                      bool slow, im_read_fn run,
                                      void (*after)(struct im_slot *is, struct wk_call *c));
-/* Same, for a read that scans the conversations of a uid (borrowed until then).  Strangers can make
- * any number of them; with many it is a slow job. */
+/* The messages of a channel that a user sees: all from first_seq, and pins from pinned_from. */
+struct im_visible {
+    uint64_t first_seq, pinned_from;
+};
+typedef void (*im_read_visible_fn)(struct im_slot *is, struct wk_call *c, struct im_visible v);
+/* As im_read_for_user, for a read that needs to know what uid sees. */
+enum wk_call_result im_read_visible(struct im_slot *is, struct wk_call *c, wkim_slice uid,
+                                    bool slow, struct im_visible visible, im_read_visible_fn run);
+/* As im_read_for_user, for a read that scans the conversations of a uid (borrowed until then).
+ * Strangers can make any number of them; with many it is a slow job. */
 enum wk_call_result im_scan_conversations(struct im_slot *is, struct wk_call *c, wkim_slice uid,
                                           im_read_fn run,
                                           void (*after)(struct im_slot *is, struct wk_call *c));

@@ -2,7 +2,7 @@
 #include "im/file_requests.h"
 #include "im/frees.h"
 #include "im/internal.h"
-#include "im/owner.h"
+#include "im/tenure.h"
 #include "store/txn.h"
 
 #define KEY WK_LIT("s")

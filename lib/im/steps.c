@@ -45,6 +45,8 @@ struct read {
     struct wk_shard *shard;
     struct wk_call *call;
     im_read_fn run;
+    im_read_visible_fn run_visible; /* instead of run */
+    struct im_visible visible;
     wkim_slice scanned; /* uid whose conversations it scans; empty: none */
     bool postponed;     /* they are many: nothing was read */
     bool may_be_long;   /* left out when the node stops */
@@ -75,7 +77,9 @@ static void step_run_job(struct wk_read_job *j)
                                         r->scanned, step_count_row, &n) > 0;
     if (r->postponed)
         return;
-    if (r->is)
+    if (r->run_visible)
+        r->run_visible(r->is, r->call, r->visible);
+    else if (r->is)
         r->run(r->is, r->call);
     else
         r->run_for_node(r->im, r->call);
@@ -202,6 +206,15 @@ enum wk_call_result im_read_for_user(struct im_slot *is, struct wk_call *c, wkim
 
     return step_submit(wk_slot_cluster(is->slot), c,
                        (struct read){ .job = job, .is = is, .run = run, .after = after });
+}
+
+enum wk_call_result im_read_visible(struct im_slot *is, struct wk_call *c, wkim_slice uid,
+                                    bool slow, struct im_visible visible, im_read_visible_fn run)
+{
+    const struct wk_read_job job = { .slow = slow, .owner = step_owner_of(is, uid) };
+    const struct read what = { .job = job, .is = is, .run_visible = run, .visible = visible };
+
+    return step_submit(wk_slot_cluster(is->slot), c, what);
 }
 
 enum wk_call_result im_scan_conversations(struct im_slot *is, struct wk_call *c, wkim_slice uid,

@@ -10,7 +10,7 @@
 #include "listen/hand_over.h"
 #include "listen/stream.h"
 #include "node/node.h"
-#include "node/ready.h"
+#include "node/health/ready.h"
 
 #define WATCH_US 500000
 

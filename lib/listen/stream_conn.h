@@ -18,7 +18,7 @@
 #include "listen/ws_inflate.h"
 #include "listen/ws_request.h"
 #include "node/node.h"
-#include "node/tunnel.h"
+#include "node/service/tunnel.h"
 
 enum wk_stream_at {
     WK_STREAM_HANDSHAKE, /* of TLS */

@@ -10,7 +10,7 @@
 #include <sys/socket.h>
 
 #include "listen/certificate.h"
-#include "node/ready.h"
+#include "node/health/ready.h"
 #include "proto/proxy.h"
 
 /* Translates an error of OpenSSL: 0 to try again later, -1 when the connection is gone. */

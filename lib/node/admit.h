@@ -4,7 +4,7 @@
 #ifndef WK_NODE_ADMIT_H
 #define WK_NODE_ADMIT_H
 #include "im/refusal.h"
-#include "im/owner.h"
+#include "im/tenure.h"
 #include "node/node.h"
 
 #define WK_STAGES_CLIENT ((1u << WK_SEND_STAGES) - 1)

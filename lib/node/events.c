@@ -1,6 +1,6 @@
 /* Events of the node (messages stored, users online, lines of the log) into the queue of whoever
  * wants them. */
-#include "node/message_call.h"
+#include "node/send/message_call.h"
 
 #define MESSAGES (1u << WKIM_EVENT_MESSAGE)
 #define KINDS (MESSAGES | 1u << WKIM_EVENT_ONLINE | 1u << WKIM_EVENT_CHANGE)

@@ -5,7 +5,7 @@
 #include "base/clock.h"
 #include "control/control.h"
 #include "node/discovery.h"
-#include "node/last_members.h"
+#include "node/peers/last_members.h"
 
 int wk_node_id_read(struct wkim_node *n, struct wkim_error *err)
 {

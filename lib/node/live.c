@@ -1,9 +1,9 @@
 /* Keys of the configuration that can change while the node runs. */
 #include "node/node.h"
 #include "config/config.h"
-#include "node/s3_keys.h"
+#include "node/files/s3_keys.h"
 #include "node/settings/compare.h"
-#include "node/unfilled.h"
+#include "node/settings/unfilled.h"
 #include "quota/factors.h"
 
 #define ROW_KEYS_MAX 3
@@ -65,7 +65,7 @@ static const struct live_key {
 #define SERVICE(...)
 #define NODE(condition, setter, ...) { { __VA_ARGS__ }, setter, 0 },
 #define NUMBER(member, key) { { key }, NULL, offsetof(struct wk_node_settings, member) },
-#include "node/live.def"
+#include "node/settings/live.def"
 };
 #define LIVE_KEYS (sizeof(live_keys) / sizeof(live_keys[0]))
 

@@ -1,11 +1,11 @@
 /* /metrics: what the rooms count becomes one view, the table says what is shown of it. */
 #include "node/hook.h"
-#include "node/clock.h"
+#include "node/peers/clock.h"
 #include "node/files/deleter.h"
 #include "node/files/dir.h"
 #include "node/links.h"
 #include "cluster/verify.h"
-#include "node/ready.h"
+#include "node/health/ready.h"
 #include "node/source.h"
 #include <stdio.h>
 #include <sys/statvfs.h>

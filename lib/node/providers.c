@@ -2,11 +2,11 @@
  * "[id@]host[:port]"; the form was checked when the key was set. */
 #include "node/discovery.h"
 #include "link/link.h"
-#include "node/seeds.h"
+#include "node/peers/seeds.h"
 #include <netdb.h>
 #include <stdio.h>
 #include <stdlib.h>
-#include "node/last_members.h"
+#include "node/peers/last_members.h"
 #include "node/links.h"
 
 #define DNS_KEY "cluster.discovery.dns"

@@ -16,15 +16,15 @@
 #include "cluster/verify.h"
 #include "node/admit.h"
 #include "node/backlog.h"
-#include "node/clock.h"
-#include "node/eraser.h"
+#include "node/peers/clock.h"
+#include "node/removal/eraser.h"
 #include "node/files/check.h"
 #include "node/files/deleter.h"
 #include "node/files/dir.h"
 #include "node/files/owner.h"
 #include "node/hook.h"
 #include "node/links.h"
-#include "node/plain.h"
+#include "node/settings/plain.h"
 
 #define PAUSE_MS 2
 /* After the last event, which the reader may have passed on to another thread or task: */

@@ -8,7 +8,7 @@
 #include "base/list.h"
 #include "base/mem.h"
 #include "node/node.h"
-#include "node/stages.h"
+#include "node/send/stages.h"
 #include "outbound/before_send_body.h"
 #include "outbound/curl_loop.h"
 #include "outbound/http.h"

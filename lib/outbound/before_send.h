@@ -1,5 +1,6 @@
-/* The msg.before_send webhook: the stage (node/stages.h) that asks the back-end about each message.
- * It has its own thread and connections, so a backlog of other webhooks does not delay it.
+/* The msg.before_send webhook: the stage (node/send/stages.h) that asks the back-end about each
+ * message.  It has its own thread and connections, so a backlog of other webhooks does not delay
+ * it.
  *
  * Threads: start and stop by one thread.  Start before wkim_node_start, stop after wkim_node_stop
  * and before wkim_node_free. */

@@ -6,8 +6,8 @@
 #include "base/hash.h"
 #include "base/json.h"
 #include "base/mem.h"
-#include "node/push_json.h"
-#include "node/reread.h"
+#include "node/notify/push_json.h"
+#include "node/notify/reread.h"
 #include "proto/id.h"
 
 /* Only in the letter of a command to a subscriber list, which has no channel_id.  Never sent. */

@@ -7,7 +7,7 @@
 #include "base/level.h"
 #include "base/mem.h"
 #include "node/cluster.h"
-#include "node/relay.h"
+#include "node/peers/relay.h"
 #include "outbound/dead_line.h"
 
 #define BATCH_LETTERS 256

@@ -2,7 +2,7 @@
 #include "outbound/before_send.h"
 
 #include "node/node.h"
-#include "node/plain.h"
+#include "node/settings/plain.h"
 #include "outbound/tls.h"
 
 struct wk_moderator {

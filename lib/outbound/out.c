@@ -16,7 +16,7 @@
 
 #include "node/hook.h"
 #include "node/node.h"
-#include "node/retention.h"
+#include "node/removal/retention.h"
 #include "node/node.h"
 #include "outbound/dead_body.h"
 #include "outbound/gate.h"

@@ -9,7 +9,7 @@
 
 #include <stdio.h>
 
-#include "node/stages.h"
+#include "node/send/stages.h"
 
 #define FAILURE_SHOWN_MS 60000 /* unless the filter answers again */
 

@@ -1,4 +1,4 @@
-/* The operations of wk_plugins_call.  They travel through node/relay.h, also to this node.
+/* The operations of wk_plugins_call.  They travel through node/peers/relay.h, also to this node.
  * Request: u8 op, str plugin number, input.  Answer: u8 negated code, output or error text. */
 #include "plugin/internal.h"
 
@@ -6,7 +6,7 @@
 
 #include "base/cursor.h"
 #include "base/error.h"
-#include "node/relay.h"
+#include "node/peers/relay.h"
 
 enum { STATUS_RUNNING = 1, STATUS_OFFLINE = 3 };
 

@@ -1,7 +1,8 @@
-/* The Send hook: all plugins that have it, one after another, form one stage of node/stages.h. */
+/* The Send hook: all plugins that have it, one after another, form one stage of
+ * node/send/stages.h. */
 #include "plugin/internal.h"
 
-#include "node/stages.h"
+#include "node/send/stages.h"
 
 #define STAGE_MARGIN_MS 1000 /* the node's own timeout only backs up ours */
 

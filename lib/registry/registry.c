@@ -7,7 +7,7 @@
 #include "base/clock.h"
 #include "base/error.h"
 #include "base/mem.h"
-#include "node/restore.h"
+#include "node/backup/restore.h"
 #include "registry/driver.h"
 
 #define RETRY_MS 1000

@@ -1,6 +1,6 @@
 #include "remote/interface.h"
 
-#include "node/restore.h"
+#include "node/backup/restore.h"
 
 /* clang-format off */
 /* Not public itself: wkim_restore makes these calls. */

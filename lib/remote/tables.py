@@ -2,7 +2,7 @@
 
 usage: lib/remote/tables.py [--write]
 
---write regenerates interface.def, and gives new calls and accessors their first line (lib/node/remote.h).
+--write regenerates interface.def, and gives new calls and accessors their first line (lib/node/service/remote.h).
 A new call gets WK_REMOTE_WRITE: change that to WK_REMOTE_READ if it is safe to repeat.
 """
 import fnmatch

@@ -17,7 +17,7 @@
 #include "fulltext/fulltext.h"
 #include "http/auth/accounts.h"
 #include "listen/stream.h"
-#include "node/seeds.h"
+#include "node/peers/seeds.h"
 #include "registry/registry.h"
 
 #define FLAGS_KNOWN                                                                                \

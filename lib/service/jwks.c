@@ -10,7 +10,7 @@
 #include "base/mem.h"
 #include "base/secret.h"
 #include "jwt/provider.h"
-#include "node/verifier.h"
+#include "node/settings/verifier.h"
 #include "outbound/curl_loop.h"
 
 #define REQUEST_MS 8000 /* above the 5 s that a lost DNS query costs */

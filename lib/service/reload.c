@@ -11,7 +11,7 @@
 #include "node/links.h"
 #include "node/cluster.h"
 #include "node/settings/compare.h"
-#include "node/unfilled.h"
+#include "node/settings/unfilled.h"
 #include "outbound/tls.h"
 #include "registry/registry.h"
 #include "service/jwks.h"
@@ -78,7 +78,7 @@ static const struct reload_row {
     { reload_##condition, setter, (const char *const[]){ __VA_ARGS__, NULL } },
 #define NODE(condition, setter, ...) SERVICE(condition, NULL, __VA_ARGS__)
 #define NUMBER(member, key) SERVICE(always, NULL, key)
-#include "node/live.def"
+#include "node/settings/live.def"
 };
 #define ROWS (sizeof(rows) / sizeof(rows[0]))
 

@@ -7,7 +7,7 @@
 #include "base/thread.h"
 #include "http/auth/accounts.h"
 #include "http/http.h"
-#include "node/secrets.h"
+#include "node/peers/secrets.h"
 #include "service/service.h"
 
 #define EXCHANGE_MS 3000

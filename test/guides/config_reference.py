@@ -138,11 +138,11 @@ def render() -> str:
 def render_reload() -> str:
     known = (ROOT / "lib/config/config.def").read_text()
     table = "| Keys | Remark |\n|---|---|\n"
-    for group in (ROOT / "lib/node/live.def").read_text().split("\n\n")[1:]:
+    for group in (ROOT / "lib/node/settings/live.def").read_text().split("\n\n")[1:]:
         remark, _, rows = group.rpartition("*/")
         keys = [value(key) for key in re.findall(STRING, rows)]
         if unknown := [key for key in keys if f'X("{key}",' not in known]:
-            raise ValueError(f"lib/node/live.def has unknown keys: {unknown}")
+            raise ValueError(f"lib/node/settings/live.def has unknown keys: {unknown}")
         table += f"| `{'`, `'.join(keys)}` | {remark.removeprefix('/*').strip()} |\n"
     before, after = re.split(r"(?<=live\.def\. -->\n)(?:\|.*\n)*", RELOAD_PAGE.read_text())
     return before + table + after

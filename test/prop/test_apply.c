@@ -214,7 +214,7 @@ static bool check_owner(struct replica *r, struct wk_channel_key key, struct wk_
 {
     struct wk_row_channel channel = { 0 };
     struct wk_row_member member;
-    struct im_standing s;
+    struct im_entry s;
 
     wk_buf_clear(row);
     (void)wk_channel_get(r->store, 0, &key, &channel);
@@ -223,7 +223,7 @@ static bool check_owner(struct replica *r, struct wk_channel_key key, struct wk_
     const struct im_roles roles = im_roles_from(wk_buf_slice(row));
     assert_int_equal(im_roles_owner(roles).n > 0, roles.owned && channel.n_subscribers);
     assert_true(!roles.invite.n || im_roles_owner(roles).n);
-    for (struct wk_cursor c = wk_cursor(roles.entries); im_standing_next(&s, &c);) {
+    for (struct wk_cursor c = wk_cursor(roles.entries); im_entry_next(&s, &c);) {
         assert_int_equal(wk_member_get(r->store, 0, &key, WK_LIST_SUBSCRIBER, s.uid, &member),
                          s.absent ? WKIM_ENOTFOUND : WKIM_OK);
         assert_true(!s.absent || s.role == WKIM_ROLE_MEMBER);
@@ -326,13 +326,13 @@ static void room_change(struct run *x, struct im_group_change r, wkim_slice uid,
 static void room_check_mutes(struct replica *r, const uint64_t until[VIEWERS])
 {
     struct wk_buf row = WK_BUF_INIT, index = WK_BUF_INIT;
-    struct im_standing s;
+    struct im_entry s;
     char uid[8];
 
     assert_int_equal(im_roles_read(r->store, 0, &ROOM, &row), WKIM_OK);
     const struct im_roles roles = im_roles_from(wk_buf_slice(&row));
     for (uint64_t i = 0; i < VIEWERS; i++) {
-        assert_int_equal(im_standing_get(r->store, 0, &ROOM, roles, viewer_uid(uid, i), &s),
+        assert_int_equal(im_entry_get(r->store, 0, &ROOM, roles, viewer_uid(uid, i), &s),
                          WKIM_OK);
         assert_int_equal(s.mute_until, until[i]);
         const bool indexed =

@@ -3,7 +3,7 @@
 
 #include <stdio.h>
 
-#include "im/channel/file_records.h"
+#include "im/files/file_records.h"
 
 #define FILES 6
 #define STEPS_MAX 4

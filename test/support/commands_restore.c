@@ -1,5 +1,5 @@
 #include "commands.h"
-#include "im/owner.h"
+#include "im/tenure.h"
 #include "im/restored.h"
 
 /* The slot stays open.  Its channels skip a few numbers, or more than the window of repeats. */
@@ -15,13 +15,13 @@ void commands_write_restore(struct commands *c, struct wk_buf *out)
 void commands_owner_swap(struct commands *c, struct wk_buf *out)
 {
     struct wk_buf expected = WK_BUF_INIT, row = WK_BUF_INIT;
-    struct im_owner o = { .format = IM_OWNER_FORMAT, .id = c->drawn % 3 };
+    struct im_tenure o = { .format = IM_TENURE_FORMAT, .id = c->drawn % 3 };
 
     if (o.id)
-        im_owner_encode(&expected, &o);
+        im_tenure_encode(&expected, &o);
     o.id = 1 + c->drawn / 3 % 2;
-    im_owner_encode(&row, &o);
-    im_owner_swap_encode(out, &(struct im_owner_swap){ .place = IM_OWNER_OF_FOLDER,
+    im_tenure_encode(&row, &o);
+    im_tenure_swap_encode(out, &(struct im_tenure_swap){ .place = IM_TENURE_OF_FOLDER,
                                                        .expected = wk_buf_slice(&expected),
                                                        .row = wk_buf_slice(&row) });
     wk_buf_fini(&expected);

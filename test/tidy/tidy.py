@@ -191,7 +191,7 @@ def example_includes():
 @check("each .c includes its own header first")
 def own_header():
     # <stem>.h beside the file where there is one; elsewhere the header of the room that declares it,
-    # which is any quoted header of the same folder, or, in a part of a room, of the folder above.
+    # which is any quoted header of the same room, or, in a part of a room, of the room above.
     for f in c_files("lib", "server", ends=(".c",)):
         first = next(includes(f), None)
         own = f[:-2] + ".h"
@@ -202,7 +202,7 @@ def own_header():
         path = f.split("/")[0] + "/" + what
         if own in FILES and path != own:
             yield f, n, "includes <%s> before its own %s" % (what, own)
-        elif kind != '"' or not inside(os.path.dirname(f), os.path.dirname(path)) \
+        elif kind != '"' or not inside(os.path.dirname(f), os.path.join(f.split("/")[0], room_of(what)).rstrip("/")) \
                 or path not in FILES:
             yield f, n, "\"%s\" is no header of its room" % what
 
@@ -508,7 +508,7 @@ def config_table():
 
 def live_keys():
     """The keys that lib/node/live.c reads through its table."""
-    return "".join("".join(a) for _, a in def_rows("lib/node/live.def", "(?:NODE|NUMBER)"))
+    return "".join("".join(a) for _, a in def_rows("lib/node/settings/live.def", "(?:NODE|NUMBER)"))
 
 
 def key_uses(files: list[str]) -> str:
@@ -532,7 +532,7 @@ def config_read():
 
 @check("a plain node warns of the keys that only a service reads")
 def service_keys():
-    table = "lib/node/service_keys.def"
+    table = "lib/node/settings/service_keys.def"
     others = tuple("lib/%s/" % room for room in ["config", *ROOMS["SERVICE_ROOMS"]])
     used = key_uses([f for f in c_files("lib") if not f.startswith(others)])
     prefixes = tuple(a[0].strip('"') for _, a in def_rows(table, "X"))

@@ -4,7 +4,7 @@
 #include "http/decode.h"
 #include "http/manager/respond.h"
 #include "http/route.h"
-#include "node/backup_gather.h"
+#include "node/backup/backup_gather.h"
 #include "node/files/dir.h"
 
 #include <wkim/backup.h>

@@ -3,7 +3,7 @@
 #include "http/api/channel_body.h"
 #include "http/route.h"
 #include "http/text.h"
-#include "node/flags.h"
+#include "node/service/flags.h"
 
 #include <wkim/channel.h>
 

@@ -5,9 +5,9 @@
 #include "http/api/enforce.h"
 #include "http/route.h"
 #include "http/text.h"
-#include "node/flags.h"
+#include "node/service/flags.h"
 #include "node/node.h"
-#include "node/people.h"
+#include "node/service/people.h"
 
 #include <wkim/channel.h>
 

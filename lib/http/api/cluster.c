@@ -8,8 +8,8 @@
 #include "http/metrics/figures.h"
 #include "http/probe.h"
 #include "http/route.h"
-#include "node/proceed.h"
-#include "node/ready.h"
+#include "node/recovery/proceed.h"
+#include "node/health/ready.h"
 #include "http/text.h"
 
 #include <stdlib.h>

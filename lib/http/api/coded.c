@@ -2,7 +2,7 @@
 
 #include "http/answer.h"
 #include "http/decode.h"
-#include "node/charged.h"
+#include "node/service/charged.h"
 #include "node/node.h"
 
 #include <inttypes.h>

@@ -7,8 +7,8 @@
 #include "http/render.h"
 #include "http/route.h"
 #include "http/text.h"
-#include "node/client.h"
-#include "node/message_call.h"
+#include "node/service/client.h"
+#include "node/send/message_call.h"
 
 #include <wkim/command.h>
 #include <wkim/id.h>

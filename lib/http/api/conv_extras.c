@@ -6,7 +6,7 @@
 #include "base/slice.h"
 #include "http/answer.h"
 #include "http/api/profile.h"
-#include "node/people.h"
+#include "node/service/people.h"
 
 enum { PER_ITEM = 2, ITEMS_PER_CALL = WKIM_PROFILES_MAX / PER_ITEM };
 

@@ -8,8 +8,8 @@
 #include "http/reply_json.h"
 #include "http/route.h"
 #include "http/text.h"
-#include "node/catch_up.h"
-#include "node/client.h"
+#include "node/service/catch_up.h"
+#include "node/service/client.h"
 
 #include <stddef.h>
 

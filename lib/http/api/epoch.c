@@ -2,7 +2,7 @@
 
 #include "http/answer.h"
 #include "http/route.h"
-#include "node/epoch.h"
+#include "node/peers/epoch.h"
 
 #include <inttypes.h>
 #include <stdio.h>

@@ -6,7 +6,7 @@
 #include "http/route.h"
 #include "base/json.h"
 #include "http/text.h"
-#include "node/user_event.h"
+#include "node/service/user_event.h"
 #include "proto/event_payload.h"
 
 #include <wkim/event.h>

@@ -5,7 +5,7 @@
 #include "http/api/many.h"
 #include "http/decode.h"
 #include "http/route.h"
-#include "node/feed.h"
+#include "node/service/feed.h"
 
 #include <event2/event.h>
 #include <string.h>

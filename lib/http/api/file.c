@@ -4,10 +4,10 @@
 #include "http/client/client.h"
 #include "http/route.h"
 #include "http/transfer/transfer.h"
-#include "node/charged.h"
-#include "node/file_links.h"
+#include "node/service/charged.h"
+#include "node/files/file_links.h"
 #include "node/node.h"
-#include "node/people.h"
+#include "node/service/people.h"
 
 #include <inttypes.h>
 #include <stdio.h>

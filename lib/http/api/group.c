@@ -8,9 +8,9 @@
 #include "http/api/reactions.h"
 #include "http/route.h"
 #include "http/text.h"
-#include "node/client.h"
-#include "node/flags.h"
-#include "node/rooms.h"
+#include "node/service/client.h"
+#include "node/service/flags.h"
+#include "node/service/rooms.h"
 
 #include <wkim/group.h>
 #include <wkim/room.h>

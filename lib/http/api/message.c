@@ -8,7 +8,7 @@
 #include "http/api/many.h"
 #include "http/route.h"
 #include "http/text.h"
-#include "node/stages.h"
+#include "node/send/stages.h"
 
 #include <wkim/message.h>
 

@@ -8,7 +8,7 @@
 #include "http/api/enforce.h"
 #include "http/client/client.h"
 #include "http/route.h"
-#include "node/people.h"
+#include "node/service/people.h"
 
 #define PAGE_MAX 200
 

@@ -4,8 +4,8 @@
 #include "http/decode.h"
 #include "http/route.h"
 #include "base/error.h"
-#include "node/push_address.h"
-#include "node/push_json.h"
+#include "node/notify/push_address.h"
+#include "node/notify/push_json.h"
 
 struct push_body {
     wkim_push_device device; /* first, so that the offsets of its members hold */

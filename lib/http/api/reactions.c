@@ -1,7 +1,7 @@
 #include "http/api/reactions.h"
 
 #include "http/text.h"
-#include "node/client.h"
+#include "node/service/client.h"
 
 unsigned wk_include_bits(const struct wk_strs *include)
 {

@@ -5,7 +5,7 @@
 #include "http/decode.h"
 #include "http/route.h"
 #include "http/text.h"
-#include "node/client.h"
+#include "node/service/client.h"
 
 #include <wkim/message.h>
 

@@ -5,11 +5,11 @@
 #include "http/auth/auth.h"
 #include "http/render.h"
 #include "http/route.h"
-#include "node/eraser.h"
+#include "node/removal/eraser.h"
 #include "node/files/check.h"
 #include "node/node.h"
-#include "node/ready.h"
-#include "node/restore.h"
+#include "node/health/ready.h"
+#include "node/backup/restore.h"
 #include "remote/result.h"
 
 struct rpc {

@@ -4,7 +4,7 @@
 #include "http/api/coded.h"
 #include "http/route.h"
 #include "http/text.h"
-#include "node/flags.h"
+#include "node/service/flags.h"
 
 #include <string.h>
 

@@ -12,8 +12,8 @@
 #include "node/cluster.h"
 #include "node/cluster.h"
 #include "node/node.h"
-#include "node/ready.h"
-#include "node/restore.h"
+#include "node/health/ready.h"
+#include "node/backup/restore.h"
 
 #include <stdio.h>
 #include <string.h>

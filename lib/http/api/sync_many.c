@@ -16,7 +16,7 @@
 #include "http/reply_json.h"
 #include "http/route.h"
 #include "http/text.h"
-#include "node/client.h"
+#include "node/service/client.h"
 
 #include "base/slice.h"
 

@@ -2,7 +2,7 @@
 #include "http/answer.h"
 #include "http/metrics/figures.h"
 #include "http/route.h"
-#include "node/ready.h"
+#include "node/health/ready.h"
 #include "base/clock.h"
 
 #include <time.h>

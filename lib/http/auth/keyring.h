@@ -25,7 +25,7 @@ struct wk_keyring {
     struct wk_buf sign_outs; /* owned */
 };
 
-/* keyring.c.  `shared` is the value of node/secrets.h, whose end lists the ended logins. */
+/* keyring.c.  `shared` is the value of node/peers/secrets.h, whose end lists the ended logins. */
 struct wk_login {
     uint64_t account, token; /* a digest and an id.  token 0: all that expire until then */
     uint64_t expires_s;

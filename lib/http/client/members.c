@@ -13,8 +13,8 @@
 #include "http/api/profile.h"
 #include "http/route.h"
 #include "http/text.h"
-#include "node/client.h"
-#include "node/people.h"
+#include "node/service/client.h"
+#include "node/service/people.h"
 
 struct members {
     wkim_reply *list; /* owned */

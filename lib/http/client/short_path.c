@@ -1,5 +1,6 @@
 /* Checking a token before the handler runs costs each request a round trip between nodes.  So for
- * the frequent routes, the handler runs first, and its call carries the token (node/checks.h).
+ * the frequent routes, the handler runs first, and its call carries the token
+ * (node/service/checks.h).
  *
  * That means parsing a body and starting reads for a token that may fail.  Strangers get neither:
  * only credentials that this node has accepted before take this path, and they pay their user's
@@ -14,8 +15,8 @@
 #include "http/client/accepted.h"
 #include "http/conn.h"
 #include "http/route.h"
-#include "node/charged.h"
-#include "node/checks.h"
+#include "node/service/charged.h"
+#include "node/service/checks.h"
 
 #define BODY_BYTES_MAX 65536 /* a longer one is parsed on another thread */
 

@@ -8,7 +8,7 @@
 #include "http/client/client.h"
 #include "http/memory.h"
 #include "http/output.h"
-#include "node/tunnel.h"
+#include "node/service/tunnel.h"
 #include "proto/requests.h"
 
 #define DEFLATE_BYTES_MIN 1024

@@ -1,4 +1,4 @@
-/* Serves the requests that users send through their WebSockets (node/tunnel.h).
+/* Serves the requests that users send through their WebSockets (node/service/tunnel.h).
  *
  * Each becomes an ordinary request of the client port, with a head that is written here, and with
  * r->exchange in the place of r->conn. */

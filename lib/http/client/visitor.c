@@ -11,7 +11,7 @@
 #include "http/api/coded.h"
 #include "http/route.h"
 #include "http/text.h"
-#include "node/rooms.h"
+#include "node/service/rooms.h"
 
 #define BODY_BYTES_MAX 16384
 

@@ -4,7 +4,7 @@
 #include <stdlib.h>
 
 #include "http/text.h"
-#include "node/clock.h"
+#include "node/peers/clock.h"
 
 static void clock_add_offset(json_t *list, long long id, int64_t offset_ms, const char *rest)
 {

@@ -8,7 +8,7 @@
 #include "http/request.h"
 #include "node/cluster.h"
 #include "node/health/health.h"
-#include "node/ready.h"
+#include "node/health/ready.h"
 
 #define WK_MONITOR_SAMPLE_AGE_MS 15000 /* routine checks make do with the history's samples */
 

@@ -11,9 +11,9 @@
 #include "http/manager/relay.h"
 #include "http/manager/respond.h"
 #include "http/route.h"
-#include "node/behaviour.h"
+#include "node/settings/behaviour.h"
 #include "node/node.h"
-#include "node/replication.h"
+#include "node/peers/replication.h"
 
 #define FORECAST_DAYS_MAX 3650
 #define FRESH_MS 500     /* for this long, all callers share one sample */

@@ -4,7 +4,7 @@
 #include "http/manager/respond.h"
 #include "http/route.h"
 #include "node/node.h"
-#include "node/replication.h"
+#include "node/peers/replication.h"
 
 void wk_api_cluster_verify_status(struct wk_req *r)
 {

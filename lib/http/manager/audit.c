@@ -8,7 +8,7 @@
 #include "http/manager/respond.h"
 #include "http/route.h"
 #include "http/text.h"
-#include "node/audit.h"
+#include "node/support/audit.h"
 
 #define VALUE_BYTES_MAX 4096
 #define QUERY_NAMES_MAX 32

@@ -1,4 +1,4 @@
-/* The routes that read the audit log, which node/audit.c writes. */
+/* The routes that read the audit log, which node/support/audit.c writes. */
 #include "http/manager/audit.h"
 
 #include <errno.h>

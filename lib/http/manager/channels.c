@@ -5,8 +5,8 @@
 #include <wkim/group.h>
 
 #include "http/api/group.h"
-#include "node/flags.h"
-#include "node/people.h"
+#include "node/service/flags.h"
+#include "node/service/people.h"
 
 struct channel_body {
     wkim_slice channel_id, list;

@@ -6,7 +6,7 @@
 #include "base/buf.h"
 #include "http/api/connz.h"
 #include "http/reply_json.h"
-#include "node/people.h"
+#include "node/service/people.h"
 
 /* The member of a row that each order sorts by. */
 static const char *const order_members[] = {

@@ -3,9 +3,9 @@
 
 #include "http/manager/respond.h"
 #include "http/route.h"
-#include "node/eraser.h"
-#include "node/scrub.h"
-#include "node/support.h"
+#include "node/removal/eraser.h"
+#include "node/removal/scrub.h"
+#include "node/support/support.h"
 
 #include <wkim/file.h>
 #include <wkim/user.h>

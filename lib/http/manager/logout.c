@@ -2,7 +2,7 @@
 #include "http/manager/page.h"
 
 #include "http/auth/auth.h"
-#include "node/secrets.h"
+#include "node/peers/secrets.h"
 
 static void logout_swapped(struct wk_http_call *c, const wkim_reply *reply)
 {

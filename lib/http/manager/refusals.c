@@ -6,7 +6,7 @@
 
 #include "base/buf.h"
 #include "http/manager/relay.h"
-#include "node/support.h"
+#include "node/support/support.h"
 
 #include <wkim/directory.h>
 #include <wkim/id.h>

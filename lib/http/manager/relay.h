@@ -8,7 +8,7 @@
 #include <stdbool.h>
 
 #include "http/api/cluster.h"
-#include "node/relay.h"
+#include "node/peers/relay.h"
 
 /* Must answer the request.  nodes: [{node_id, status, body}], borrowed.  r->cluster is set. */
 typedef void (*wk_relay_merge)(struct wk_req *r, json_t *nodes);

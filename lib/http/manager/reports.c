@@ -8,7 +8,7 @@
 #include "http/api/coded.h"
 #include "http/auth/auth.h"
 #include "http/manager/audit.h"
-#include "node/people.h"
+#include "node/service/people.h"
 
 struct dismiss_body {
     struct wk_strs ids;

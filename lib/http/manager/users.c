@@ -2,7 +2,7 @@
 #include "http/manager/steps.h"
 
 #include "base/hash.h"
-#include "node/support.h"
+#include "node/support/support.h"
 
 #include <wkim/conversation.h>
 #include <wkim/id.h>

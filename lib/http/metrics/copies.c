@@ -11,7 +11,7 @@
 #include "base/cursor.h"
 #include "base/mem.h"
 #include "node/cluster.h"
-#include "node/relay.h"
+#include "node/peers/relay.h"
 
 #define TICK_S 2
 

@@ -49,14 +49,14 @@ static bool entries_search(const struct im_entries *all, wkim_slice uid, size_t 
     return false;
 }
 
-static void entries_note_end(struct im_entries *all, struct im_standing s)
+static void entries_note_end(struct im_entries *all, struct im_entry s)
 {
     if (s.mute_until && s.mute_until < all->first_end_s)
         all->first_end_s = s.mute_until;
 }
 
 /* Adds an entry to the totals, or takes it from them. */
-static void entries_tally(struct im_entries *all, struct im_standing s, bool adds)
+static void entries_tally(struct im_entries *all, struct im_entry s, bool adds)
 {
     const size_t bytes = s.uid.n + IM_ENTRY_BYTES;
     size_t *total = s.absent ? &all->staying_out_bytes : &all->members_bytes;
@@ -73,14 +73,14 @@ struct im_entries *im_entries_new(wkim_slice bytes)
 {
     struct im_entries *all = wk_calloc(1, sizeof(*all));
     struct wk_cursor c = wk_cursor(bytes);
-    struct im_standing s;
+    struct im_entry s;
 
     if (!all)
         return NULL;
     all->refs = 1;
     all->first_end_s = UINT64_MAX;
     wk_buf_bytes(&all->bytes, bytes.p, bytes.n);
-    for (uint32_t start = 0; im_standing_next(&s, &c); start = (uint32_t)(c.p - bytes.p)) {
+    for (uint32_t start = 0; im_entry_next(&s, &c); start = (uint32_t)(c.p - bytes.p)) {
         wk_buf_bytes(&all->starts, &start, sizeof(start));
         entries_tally(all, s, true);
     }
@@ -148,7 +148,7 @@ static int entries_unshare(struct im_entries **all)
 
 int im_entries_set(struct im_entries **shared, wkim_slice uid, wkim_slice entry)
 {
-    struct im_standing s;
+    struct im_entry s;
     size_t at;
 
     if (entries_unshare(shared) != WKIM_OK ||
@@ -160,9 +160,9 @@ int im_entries_set(struct im_entries **shared, wkim_slice uid, wkim_slice entry)
     const uint32_t start = (uint32_t)entries_start(all, at);
     const uint32_t shift = (uint32_t)(entry.n - old.n); /* wraps around if they move down */
 
-    if (old.n && im_standing_decode(&s, old) == WKIM_OK)
+    if (old.n && im_entry_decode(&s, old) == WKIM_OK)
         entries_tally(all, s, false);
-    if (entry.n && im_standing_decode(&s, entry) == WKIM_OK)
+    if (entry.n && im_entry_decode(&s, entry) == WKIM_OK)
         entries_tally(all, s, true);
     entries_splice(&all->bytes, start, old.n, entry);
     entries_splice(&all->starts, at * sizeof(start), old.n ? sizeof(start) : 0,
@@ -175,12 +175,12 @@ int im_entries_set(struct im_entries **shared, wkim_slice uid, wkim_slice entry)
 
 bool im_entries_have_ended_mute(struct im_entries *all, uint64_t now_ms)
 {
-    struct im_standing s;
+    struct im_entry s;
 
     if (all->first_end_s > now_ms / 1000)
         return false;
     all->first_end_s = UINT64_MAX; /* the mute that had this end may have been lifted */
-    for (struct wk_cursor c = wk_cursor(wk_buf_slice(&all->bytes)); im_standing_next(&s, &c);)
+    for (struct wk_cursor c = wk_cursor(wk_buf_slice(&all->bytes)); im_entry_next(&s, &c);)
         entries_note_end(all, s);
     return all->first_end_s <= now_ms / 1000;
 }
@@ -194,18 +194,18 @@ static wkim_slice entries_key(struct wk_key *k, const struct wk_channel_key *key
     return wk_key_slice(k);
 }
 
-static int entries_of_row(struct im_standing *out, wkim_slice row)
+static int entries_of_row(struct im_entry *out, wkim_slice row)
 {
     struct im_roles roles;
     const bool valid = im_roles_decode(&roles, row) == WKIM_OK && roles.part == IM_ROLES_ENTRY &&
-                       im_standing_decode(out, roles.entries) == WKIM_OK;
+                       im_entry_decode(out, roles.entries) == WKIM_OK;
 
     return valid ? WKIM_OK : WKIM_ECORRUPT;
 }
 
-static int entries_append(void *out, struct im_standing s)
+static int entries_append(void *out, struct im_entry s)
 {
-    im_standing_encode(out, &s);
+    im_entry_encode(out, &s);
     return ((struct wk_buf *)out)->oom ? WKIM_ENOMEM : WKIM_OK;
 }
 
@@ -213,7 +213,7 @@ int im_entry_rows_get(struct wk_store *store, uint32_t slot, const struct wk_cha
                       wkim_slice uid, struct wk_buf *out)
 {
     struct wk_buf row = WK_BUF_INIT;
-    struct im_standing s;
+    struct im_entry s;
     struct wk_key k;
     int rc = wk_uid_fits(uid)
                  ? wk_row_get(store, slot, IM_TABLE_GROUP, entries_key(&k, key, uid), &row)
@@ -235,7 +235,7 @@ struct scan {
 static int entries_take_row(void *arg, wkim_slice key, wkim_slice row)
 {
     const struct scan *scan = arg;
-    struct im_standing s;
+    struct im_entry s;
     const int rc = entries_of_row(&s, row);
     (void)key;
 
@@ -262,23 +262,23 @@ int im_entry_rows_read(struct wk_store *store, uint32_t slot, const struct wk_ch
 int im_entries_diff(wkim_slice before, wkim_slice after, im_entry_change *each, void *arg)
 {
     struct wk_cursor old = wk_cursor(before), new = wk_cursor(after);
-    struct im_standing a = { .role = 0 }, b = { .role = 0 };
-    bool has_a = im_standing_next(&a, &old), has_b = im_standing_next(&b, &new);
+    struct im_entry a = { .role = 0 }, b = { .role = 0 };
+    bool has_a = im_entry_next(&a, &old), has_b = im_entry_next(&b, &new);
     int rc = WKIM_OK;
 
     while (rc == WKIM_OK && (has_a || has_b)) {
         const int order = has_a && has_b ? wk_slice_cmp(a.uid, b.uid) : has_b - has_a;
 
         if (order < 0)
-            rc = each(arg, a, (struct im_standing){ .uid = a.uid });
+            rc = each(arg, a, (struct im_entry){ .uid = a.uid });
         else if (order > 0)
-            rc = each(arg, (struct im_standing){ .uid = b.uid }, b);
+            rc = each(arg, (struct im_entry){ .uid = b.uid }, b);
         else if (a.role != b.role || a.absent != b.absent || a.mute_until != b.mute_until)
             rc = each(arg, a, b);
         if (order <= 0)
-            has_a = im_standing_next(&a, &old);
+            has_a = im_entry_next(&a, &old);
         if (order >= 0)
-            has_b = im_standing_next(&b, &new);
+            has_b = im_entry_next(&b, &new);
     }
     return rc;
 }
@@ -290,7 +290,7 @@ struct writing {
     struct wk_buf entry, row;
 };
 
-static int entries_write_row(void *arg, struct im_standing before, struct im_standing after)
+static int entries_write_row(void *arg, struct im_entry before, struct im_entry after)
 {
     struct writing *w = arg;
     struct wk_key k;
@@ -302,7 +302,7 @@ static int entries_write_row(void *arg, struct im_standing before, struct im_sta
     }
     wk_buf_clear(&w->entry);
     wk_buf_clear(&w->row);
-    im_standing_encode(&w->entry, &after);
+    im_entry_encode(&w->entry, &after);
     im_roles_encode(
         &w->row, &(struct im_roles){ .entries = wk_buf_slice(&w->entry), .part = IM_ROLES_ENTRY });
     if (w->entry.oom || w->row.oom)

@@ -18,7 +18,7 @@
 /* Who holds a reference sees it unchanged. */
 struct im_entries {
     _Atomic uint32_t refs;
-    struct wk_buf bytes;  /* (im_standing)*, sorted by uid */
+    struct wk_buf bytes;  /* (im_entry)*, sorted by uid */
     struct wk_buf starts; /* (uint32_t)*: where each begins */
     /* As the limits count them, but with mutes that have ended: */
     size_t members_bytes, staying_out_bytes;
@@ -43,7 +43,7 @@ int im_entry_rows_get(struct wk_store *store, uint32_t slot, const struct wk_cha
                       wkim_slice uid, struct wk_buf *out);
 /* Any thread.  Calls each() from the uid `first` on, until it returns non-zero.  That is returned
  * only if it is an error. */
-typedef int im_entry_each(void *arg, struct im_standing s);
+typedef int im_entry_each(void *arg, struct im_entry s);
 int im_entry_rows_scan(struct wk_store *store, uint32_t slot, const struct wk_channel_key *key,
                        wkim_slice first, im_entry_each *each, void *arg);
 /* Any thread.  Appends all entries. */
@@ -52,7 +52,7 @@ int im_entry_rows_read(struct wk_store *store, uint32_t slot, const struct wk_ch
 
 /* Calls each() for every user whose entry differs between two sorted lists, and stops at an error.
  * The role is 0 on the side that lacks the user. */
-typedef int im_entry_change(void *arg, struct im_standing before, struct im_standing after);
+typedef int im_entry_change(void *arg, struct im_entry before, struct im_entry after);
 int im_entries_diff(wkim_slice before, wkim_slice after, im_entry_change *each, void *arg);
 /* In apply: changes the rows of the entries `before` into those of `after`. */
 int im_entry_rows_write(struct im_slot *is, struct wk_txn *txn, const struct wk_channel_key *key,

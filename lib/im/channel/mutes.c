@@ -1,8 +1,8 @@
 #include "im/channel/mutes.h"
 #include "store/uncommitted.h"
 
-int im_standing_get(struct wk_store *store, uint32_t slot, const struct wk_channel_key *key,
-                    struct im_roles roles, wkim_slice uid, struct im_standing *out)
+int im_entry_get(struct wk_store *store, uint32_t slot, const struct wk_channel_key *key,
+                    struct im_roles roles, wkim_slice uid, struct im_entry *out)
 {
     const bool is_main_row = roles.part == IM_ROLES_SPLIT || roles.part == IM_ROLES_LISTED;
     struct wk_buf row = WK_BUF_INIT;
@@ -82,37 +82,37 @@ static int mutes_save(const struct im_roles_edit *e, wkim_slice before, struct i
     if (rc != WKIM_OK || roles.part >= part)
         return rc;
     roles.part = part;
-    return im_roles_store(e, roles, (struct im_standing){ .role = 0 });
+    return im_roles_store(e, roles, (struct im_entry){ .role = 0 });
 }
 
 /* Appends the entries whose mute goes on, in their order, with `change` in its place. */
-static void mutes_merge(struct wk_buf *out, wkim_slice entries, struct im_standing change,
+static void mutes_merge(struct wk_buf *out, wkim_slice entries, struct im_entry change,
                         uint64_t now_ms)
 {
     bool placed = !im_is_muted(change, now_ms);
-    struct im_standing s;
+    struct im_entry s;
 
-    for (struct wk_cursor c = wk_cursor(entries); im_standing_next(&s, &c);) {
+    for (struct wk_cursor c = wk_cursor(entries); im_entry_next(&s, &c);) {
         const int order = wk_slice_cmp(change.uid, s.uid);
 
         if (!placed && order <= 0) {
-            im_standing_encode(out, &change);
+            im_entry_encode(out, &change);
             placed = true;
         }
         if (order && im_is_muted(s, now_ms))
-            im_standing_encode(out, &s);
+            im_entry_encode(out, &s);
     }
     if (!placed)
-        im_standing_encode(out, &change);
+        im_entry_encode(out, &change);
 }
 
 /* Returns as im_mute_store. */
 static int mutes_change(const struct im_roles_edit *e, struct im_roles bucket,
-                        struct im_standing change)
+                        struct im_entry change)
 {
     const wkim_slice before = bucket.entries;
     const uint64_t in_bucket = im_roles_find(bucket, change.uid).mute_until;
-    struct im_standing in_main = im_roles_find(im_roles_of(e->ch), change.uid);
+    struct im_entry in_main = im_roles_find(im_roles_of(e->ch), change.uid);
     struct wk_buf entries = WK_BUF_INIT;
 
     if (change.mute_until == (in_main.mute_until ? in_main.mute_until : in_bucket))
@@ -135,7 +135,7 @@ static int mutes_change(const struct im_roles_edit *e, struct im_roles bucket,
 
 int im_mute_store(const struct im_roles_edit *e, wkim_slice uid, uint64_t until)
 {
-    const struct im_standing change = { .uid = uid, .role = WKIM_ROLE_MEMBER, .mute_until = until };
+    const struct im_entry change = { .uid = uid, .role = WKIM_ROLE_MEMBER, .mute_until = until };
     const uint64_t part = im_roles_bucket_of(uid);
     struct wk_buf row = WK_BUF_INIT;
     int rc = mutes_read(e, part, &row);

@@ -7,7 +7,7 @@
 
 /* ---- storing --------------------------------------------------------------------------------- */
 
-static int roles_feed(void *arg, struct im_standing before, struct im_standing after)
+static int roles_feed(void *arg, struct im_entry before, struct im_entry after)
 {
     const struct im_roles_edit *e = arg;
 
@@ -50,7 +50,7 @@ static int roles_save(const struct im_roles_edit *e, struct im_roles roles)
 /* The main row of a group whose entries have rows of their own. */
 static int roles_save_listed(const struct im_roles_edit *e, struct im_roles roles, wkim_slice owner)
 {
-    const bool rules = im_standing_of(e->ch, owner).role == WKIM_ROLE_OWNER;
+    const bool rules = im_entry_of(e->ch, owner).role == WKIM_ROLE_OWNER;
 
     roles.part = IM_ROLES_LISTED;
     roles.entries = rules ? im_entries_find(e->ch->entries, owner) : WK_LIT("");
@@ -82,7 +82,7 @@ static int roles_save_all(const struct im_roles_edit *e, struct im_roles roles)
 }
 
 /* A mute outlasts the membership while there is room, so that rejoining does not end it. */
-static void roles_keep(const struct im_roles_edit *e, struct wk_buf *out, struct im_standing s,
+static void roles_keep(const struct im_roles_edit *e, struct wk_buf *out, struct im_entry s,
                        bool crowded)
 {
     const bool member =
@@ -95,19 +95,19 @@ static void roles_keep(const struct im_roles_edit *e, struct wk_buf *out, struct
     if (!im_is_muted(s, e->now_ms) || (s.absent && crowded))
         s.mute_until = 0;
     if (s.role > WKIM_ROLE_MEMBER || s.mute_until || s.absent == IM_STAYS_OUT)
-        im_standing_encode(out, &s);
+        im_entry_encode(out, &s);
 }
 
 /* Passes over all entries. */
 static int roles_rewrite(const struct im_roles_edit *e, struct im_roles roles,
-                         struct im_standing change)
+                         struct im_entry change)
 {
     const bool crowded = roles.entries.n > IM_ROLES_BYTES_MAX;
     struct wk_buf entries = WK_BUF_INIT;
     bool placed = !change.uid.n;
-    struct im_standing s;
+    struct im_entry s;
 
-    for (struct wk_cursor c = wk_cursor(roles.entries); im_standing_next(&s, &c);) {
+    for (struct wk_cursor c = wk_cursor(roles.entries); im_entry_next(&s, &c);) {
         if (!placed && wk_slice_cmp(change.uid, s.uid) <= 0) {
             roles_keep(e, &entries, change, crowded);
             placed = true;
@@ -127,7 +127,7 @@ static int roles_rewrite(const struct im_roles_edit *e, struct im_roles roles,
 }
 
 /* Does for one entry with a row of its own what roles_rewrite would. */
-static int roles_put(const struct im_roles_edit *e, struct im_standing s)
+static int roles_put(const struct im_roles_edit *e, struct im_entry s)
 {
     const struct wk_channel_key key = im_channel_key(e->ch);
     const wkim_slice before = im_entries_find(e->ch->entries, s.uid);
@@ -149,7 +149,7 @@ static int roles_put(const struct im_roles_edit *e, struct im_standing s)
 
 /* Whether roles_rewrite would leave all entries alone, but for the users whom a change names. */
 static bool roles_others_stay(const struct im_roles_edit *e, struct im_roles roles,
-                              struct im_standing change)
+                              struct im_entry change)
 {
     struct im_entries *entries = e->ch->entries;
 
@@ -161,7 +161,7 @@ static bool roles_others_stay(const struct im_roles_edit *e, struct im_roles rol
 
 /* changed: as for im_roles_settle. */
 static int roles_update(const struct im_roles_edit *e, struct im_roles roles,
-                        struct im_standing change, const wkim_slice *changed)
+                        struct im_entry change, const wkim_slice *changed)
 {
     struct im_members *members;
     int rc = im_channel_list(e->is, e->ch, WK_LIST_SUBSCRIBER, &members);
@@ -175,12 +175,12 @@ static int roles_update(const struct im_roles_edit *e, struct im_roles roles,
     for (struct wk_cursor uids = wk_cursor(*changed); rc == WKIM_OK && wk_cursor_left(&uids);) {
         const wkim_slice uid = wk_cursor_str(&uids);
 
-        rc = uids.bad ? WKIM_EPROTO : roles_put(e, im_standing_of(e->ch, uid));
+        rc = uids.bad ? WKIM_EPROTO : roles_put(e, im_entry_of(e->ch, uid));
     }
     return rc == WKIM_OK ? roles_save_listed(e, roles, im_owner_of(e->ch)) : rc;
 }
 
-int im_roles_store(const struct im_roles_edit *e, struct im_roles roles, struct im_standing change)
+int im_roles_store(const struct im_roles_edit *e, struct im_roles roles, struct im_entry change)
 {
     const wkim_slice nobody = WK_LIT("");
 
@@ -249,12 +249,12 @@ static int roles_elect(const struct im_roles_edit *e, struct election *v)
 {
     const struct wk_channel_key key = im_channel_key(e->ch);
     struct wk_cursor c = wk_cursor(im_roles_of(e->ch).entries);
-    struct im_standing s;
+    struct im_entry s;
     int rc = im_members_new(&v->admins);
 
     if (rc == WKIM_OK)
         rc = im_members_new(&v->muted);
-    while (rc >= 0 && im_standing_next(&s, &c)) {
+    while (rc >= 0 && im_entry_next(&s, &c)) {
         if (s.role > WKIM_ROLE_MEMBER)
             rc = im_members_add(&v->admins, wk_slot_cluster(e->is->slot), s.uid);
         if (rc >= 0 && im_is_muted(s, e->now_ms))
@@ -275,7 +275,7 @@ int im_roles_settle(const struct im_roles_edit *e, const wkim_slice *changed)
     struct im_roles roles = im_roles_of(e->ch);
     const wkim_slice owner = im_owner_of(e->ch);
     struct election v = { .rank = UINT32_MAX, .accounts = e->accounts };
-    struct im_standing heir = { .role = 0 };
+    struct im_entry heir = { .role = 0 };
     struct im_members *members = NULL;
 
     if (!e->ch->roles)
@@ -289,7 +289,7 @@ int im_roles_settle(const struct im_roles_edit *e, const wkim_slice *changed)
     if (roles.owned && (vacant || im_members_has(v.denied, owner)))
         rc = roles_elect(e, &v);
     if (v.heir.n && (vacant || !im_members_has(v.denied, wk_buf_slice(&v.heir))))
-        heir = (struct im_standing){ .uid = wk_buf_slice(&v.heir), .role = WKIM_ROLE_OWNER };
+        heir = (struct im_entry){ .uid = wk_buf_slice(&v.heir), .role = WKIM_ROLE_OWNER };
     if (vacant && !heir.role)
         roles.invite.n = 0;
     if (rc == WKIM_OK)

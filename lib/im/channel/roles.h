@@ -26,12 +26,12 @@ int im_roles_whole(struct wk_store *store, uint32_t slot, const struct wk_channe
                    wkim_slice stored, struct wk_buf *out);
 /* Fills ch->roles and ch->entries from the store. */
 int im_roles_load(struct im_slot *is, struct im_channel *ch);
-/* Looks at this one row.  See im_standing_of below, and im_standing_get in mutes.h. */
-struct im_standing im_roles_find(struct im_roles roles, wkim_slice uid);
+/* Looks at this one row.  See im_entry_of below, and im_entry_get in mutes.h. */
+struct im_entry im_roles_find(struct im_roles roles, wkim_slice uid);
 wkim_slice im_roles_owner(struct im_roles roles); /* empty: none */
 /* Appends who_adds, who_sends, max_members and any url to an open JSON object that has members. */
 void im_roles_settings_json(struct wk_buf *out, struct im_roles roles);
-static inline bool im_is_muted(struct im_standing s, uint64_t now_ms)
+static inline bool im_is_muted(struct im_entry s, uint64_t now_ms)
 {
     return s.mute_until > now_ms / 1000;
 }
@@ -44,7 +44,7 @@ static inline bool im_roles_apply(uint8_t channel_type, const struct wk_row_chan
 
 /* These three are valid until the next change.  They lack the mutes in a room's buckets. */
 struct im_roles im_roles_of(const struct im_channel *ch); /* with all entries */
-struct im_standing im_standing_of(const struct im_channel *ch, wkim_slice uid);
+struct im_entry im_entry_of(const struct im_channel *ch, wkim_slice uid);
 wkim_slice im_owner_of(const struct im_channel *ch); /* empty: none */
 
 /* What the leader has learnt about a candidate for owner.  From level 5, a command that may need
@@ -67,7 +67,7 @@ struct im_roles_edit {
     bool entry_rows;     /* of im_group_rules */
 };
 /* Stores `roles`, with `change` in place of its user's entry unless the uid is empty. */
-int im_roles_store(const struct im_roles_edit *e, struct im_roles roles, struct im_standing change);
+int im_roles_store(const struct im_roles_edit *e, struct im_roles roles, struct im_entry change);
 /* Must follow every change of the subscribers or the deny list.  1: the group has a new owner.
  * The invitation ends with the last member, or a stranger could take the empty group over.
  * changed: (str uid)* of all who may have joined or left, or NULL if that can be anybody. */

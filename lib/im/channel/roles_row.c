@@ -61,7 +61,7 @@ const char *im_group_url_problem(wkim_slice url)
 bool im_roles_valid(uint8_t channel_type, wkim_slice row)
 {
     wkim_slice previous = WK_LIT("");
-    struct im_standing s;
+    struct im_entry s;
     struct im_roles roles;
     unsigned owners = 0;
 
@@ -72,7 +72,7 @@ bool im_roles_valid(uint8_t channel_type, wkim_slice row)
     if (roles.url.n && (channel_type != WKIM_CHANNEL_GROUP || im_group_url_problem(roles.url)))
         return false;
     struct wk_cursor c = wk_cursor(roles.entries);
-    for (; im_standing_next(&s, &c); previous = s.uid) {
+    for (; im_entry_next(&s, &c); previous = s.uid) {
         if (s.role < WKIM_ROLE_MEMBER || s.role > WKIM_ROLE_OWNER ||
             wk_slice_cmp(previous, s.uid) >= 0)
             return false;
@@ -139,13 +139,13 @@ struct im_roles im_roles_of(const struct im_channel *ch)
     return roles;
 }
 
-struct im_standing im_standing_of(const struct im_channel *ch, wkim_slice uid)
+struct im_entry im_entry_of(const struct im_channel *ch, wkim_slice uid)
 {
     struct im_roles roles = im_roles_of(ch);
 
     if (ch->entries)
         roles.entries = im_entries_find(ch->entries, uid);
-    struct im_standing s = im_roles_find(roles, uid);
+    struct im_entry s = im_roles_find(roles, uid);
     s.uid = uid; /* a change moves the entries */
     return s;
 }
@@ -165,22 +165,22 @@ int im_roles_read(struct wk_store *store, uint32_t slot, const struct wk_channel
     return rc == WKIM_ENOTFOUND ? WKIM_OK : rc;
 }
 
-struct im_standing im_roles_find(struct im_roles roles, wkim_slice uid)
+struct im_entry im_roles_find(struct im_roles roles, wkim_slice uid)
 {
-    struct im_standing s;
+    struct im_entry s;
 
-    for (struct wk_cursor c = wk_cursor(roles.entries); im_standing_next(&s, &c);) {
+    for (struct wk_cursor c = wk_cursor(roles.entries); im_entry_next(&s, &c);) {
         if (wk_slice_eq(s.uid, uid))
             return s;
     }
-    return (struct im_standing){ .uid = uid, .role = WKIM_ROLE_MEMBER };
+    return (struct im_entry){ .uid = uid, .role = WKIM_ROLE_MEMBER };
 }
 
 wkim_slice im_roles_owner(struct im_roles roles)
 {
-    struct im_standing s;
+    struct im_entry s;
 
-    for (struct wk_cursor c = wk_cursor(roles.entries); im_standing_next(&s, &c);) {
+    for (struct wk_cursor c = wk_cursor(roles.entries); im_entry_next(&s, &c);) {
         if (s.role == WKIM_ROLE_OWNER)
             return s.uid;
     }

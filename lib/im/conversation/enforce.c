@@ -54,7 +54,7 @@ static wkim_slice enforce_user_of(const struct wk_call *c)
     if (c->op == IM_CONV_UNREAD && im_conv_unread_decode(&unread, in) == WKIM_OK &&
         unread.enforce && !unread.new_seq && !unread.others.n)
         return unread.uid;
-    /* A resolved one has been checked with its token (node/checks.c). */
+    /* A resolved one has been checked with its token (node/service/checks.c). */
     if (c->op == IM_CONV_STATE && im_conv_state_decode(&state, in) == WKIM_OK && state.enforce &&
         !state.resolved)
         return state.uid;

@@ -2,7 +2,7 @@
 #include "im/erasure/erasure.h"
 #include <stdlib.h>
 #include <wkim/channel.h>
-#include "im/channel/file_records.h"
+#include "im/files/file_records.h"
 #include "im/channel/mutes.h"
 #include "im/event/event.h"
 #include "im/event/lane.h"
@@ -82,10 +82,10 @@ static int find_mute_of_user(struct finding *f, const struct wk_browse_row *row)
     const struct im_roles roles = im_roles_from(row->u.record);
     if (r.key.type == WKIM_CHANNEL_LIVE && roles.part == IM_ROLES_ENTRY) /* it follows its bucket */
         return WKIM_OK;
-    struct im_standing s = im_roles_find(roles, f->uid);
+    struct im_entry s = im_roles_find(roles, f->uid);
     /* The command that takes a role also sets the mute, which may be in another row. */
     const int rc = s.role > WKIM_ROLE_MEMBER
-                       ? im_standing_get(wk_slot_store(f->is->slot), wk_slot_id(f->is->slot),
+                       ? im_entry_get(wk_slot_store(f->is->slot), wk_slot_id(f->is->slot),
                                          &r.key, roles, f->uid, &s)
                        : WKIM_OK;
     if (rc != WKIM_OK)

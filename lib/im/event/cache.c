@@ -220,7 +220,7 @@ static int cache_find_message(struct im_slot *is, const struct im_event *e,
                               struct wk_record *r)
 {
     const struct im_stream *open = im_stream_find(is, &t->key, t->client_msg_no);
-    int rc = im_owner_of_events(is, t, true, row, r);
+    int rc = im_parent_of_events(is, t, true, row, r);
     struct im_anchor a;
 
     if (rc == WKIM_EAGAIN && e->bits & IM_EVENT_SEARCHED) {

@@ -286,7 +286,7 @@ static void event_search(struct im_slot *is, struct wk_call *c)
     c->code = im_event_decode(&e, wk_blob_slice(c->in));
     const struct im_event_target target = im_event_target_of(&e);
     if (c->code == WKIM_OK)
-        c->code = im_owner_of_events(is, &target, false, &c->out, &r);
+        c->code = im_parent_of_events(is, &target, false, &c->out, &r);
     if (c->code == WKIM_ENOTFOUND)
         c->code = WKIM_OK;
 }

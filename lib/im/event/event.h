@@ -35,7 +35,7 @@ enum wk_call_result im_event_sync_handle(struct im_slot *is, struct wk_call *c);
 /* peer.c: events on messages of a person channel whose sender is not named */
 enum wk_call_result im_event_peer_handle(struct im_slot *is, struct wk_call *c);
 enum wk_call_result im_event_find_handle(struct im_slot *is, struct wk_call *c);
-/* owner.c, any thread */
+/* parent.c, any thread */
 /* The client_msg_no if the events under it go with this message, else empty. */
 wkim_slice im_events_shared_name(const struct im *im, const struct wk_record *r);
 /* The message of the events under a client_msg_no.  WKIM_ENOTFOUND. */

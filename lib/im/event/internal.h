@@ -77,7 +77,7 @@ int im_stream_settle(struct im_stream *st);
 struct im_lane *im_stream_add_lane(struct im_stream *st, wkim_slice key); /* NULL: out of memory */
 void im_stream_remove_lane(struct im_stream *st, struct im_lane *l);
 
-/* owner.c */
+/* parent.c */
 struct im_event_target {
     struct wk_channel_key key;
     wkim_slice client_msg_no, from_uid; /* from_uid and message_id are optional */
@@ -89,10 +89,10 @@ static inline struct im_event_target im_event_target_of(const struct im_event *e
                                      e->from_uid, e->message_id };
 }
 /* The message, which may have ended, in *bytes.  WKIM_ENOTFOUND; with `recent`, WKIM_EAGAIN. */
-int im_owner_of_events(struct im_slot *is, const struct im_event_target *t, bool recent,
+int im_parent_of_events(struct im_slot *is, const struct im_event_target *t, bool recent,
                        struct wk_buf *bytes, struct wk_record *out);
 /* These three are about a stream under a client_msg_no. */
-int im_owner_of_stream(struct im_slot *is, const struct im_stream *st, struct wk_buf *bytes,
+int im_parent_of_stream(struct im_slot *is, const struct im_stream *st, struct wk_buf *bytes,
                        struct wk_record *out);
 int im_stream_belongs(struct im_slot *is, const struct im_stream *st,
                       const struct wk_record *r); /* 1, 0, or an error */

@@ -20,7 +20,7 @@ static int sweep_is_stale(struct im_slot *is, const struct im_lane_key *k)
 
     if (rc != WKIM_OK)
         return rc;
-    rc = im_owner_of_stream(is, st, &bytes, &r);
+    rc = im_parent_of_stream(is, st, &bytes, &r);
     if (rc == WKIM_OK)
         rc = im_events_ended(is->im, &r);
     else if (rc == WKIM_ENOTFOUND)

@@ -18,7 +18,7 @@ static void sync_find(struct im_slot *is, struct wk_call *c)
     c->code = im_event_query_decode(&q, wk_blob_slice(c->in));
     const struct im_event_target target = sync_target(&q);
     if (c->code == WKIM_OK)
-        c->code = im_owner_of_events(is, &target, false, &c->out, &r);
+        c->code = im_parent_of_events(is, &target, false, &c->out, &r);
     if (c->code == WKIM_ENOTFOUND)
         c->code = WKIM_OK;
 }

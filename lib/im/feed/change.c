@@ -225,14 +225,14 @@ static int change_roles(struct im_feed_page *p, const struct im_change *c, struc
     return rc;
 }
 
-static int change_standing(struct im_feed_page *p, const struct im_change *c)
+static int change_entry(struct im_feed_page *p, const struct im_change *c)
 {
     struct im_roles roles;
-    struct im_standing s = { .role = 0 };
+    struct im_entry s = { .role = 0 };
     int rc = change_roles(p, c, &roles);
 
     if (rc == WKIM_OK)
-        rc = im_standing_get(p->store, p->cursor.slot, &c->channel, roles, c->uid, &s);
+        rc = im_entry_get(p->store, p->cursor.slot, &c->channel, roles, c->uid, &s);
     if (s.role > WKIM_ROLE_MEMBER)
         change_text(&p->json, "role", wk_str(im_role_name(s.role)));
     if (s.mute_until)
@@ -258,7 +258,7 @@ static int change_member(struct im_feed_page *p, const struct im_change *c)
     if (rc == WKIM_OK)
         change_number(&p->json, "created_ms", row.created_ms);
     const bool has_role = c->list == WK_LIST_SUBSCRIBER && c->channel.type == WKIM_CHANNEL_GROUP;
-    return rc == WKIM_OK && has_role ? change_standing(p, c) : rc;
+    return rc == WKIM_OK && has_role ? change_entry(p, c) : rc;
 }
 
 static int change_channel(struct im_feed_page *p, const struct im_change *c)

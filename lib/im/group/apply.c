@@ -75,7 +75,7 @@ static int apply_invite(const struct change *x, wkim_slice invite)
     if (!invite.n && !roles.invite.n)
         return WKIM_OK;
     roles.invite = invite;
-    return im_roles_store(&x->e, roles, (struct im_standing){ .role = 0 });
+    return im_roles_store(&x->e, roles, (struct im_entry){ .role = 0 });
 }
 
 static int apply_name(const struct change *x)
@@ -92,7 +92,7 @@ static int apply_name(const struct change *x)
 static int apply_create(struct change *x)
 {
     const struct im_roles roles = { .max_members = x->r.actor.n ? IM_GROUP_MEMBERS_DEFAULT : 0 };
-    const struct im_standing owner = { .uid = x->r.actor,
+    const struct im_entry owner = { .uid = x->r.actor,
                                        .role = x->r.actor.n ? WKIM_ROLE_OWNER : 0 };
 
     x->e.ch->row = (struct wk_row_channel){ .exists = true,
@@ -119,7 +119,7 @@ static int apply_remove(struct change *x, bool ban)
 
 static int apply_stay_out(struct change *x)
 {
-    struct im_standing s = im_standing_of(x->e.ch, x->r.actor);
+    struct im_entry s = im_entry_of(x->e.ch, x->r.actor);
     const int rc = apply_remove(x, false);
 
     s.absent = x->r.ban ? IM_STAYS_OUT : 1;
@@ -128,7 +128,7 @@ static int apply_stay_out(struct change *x)
 
 static int apply_application(struct change *x)
 {
-    struct im_standing s = im_standing_of(x->e.ch, x->r.actor);
+    struct im_entry s = im_entry_of(x->e.ch, x->r.actor);
 
     s.absent = 1;
     const int rc = im_roles_store(&x->e, im_roles_of(x->e.ch), s);
@@ -138,8 +138,8 @@ static int apply_application(struct change *x)
 static int apply_member(struct change *x)
 {
     const struct im_roles roles = im_roles_of(x->e.ch);
-    const struct im_standing old = im_standing_of(x->e.ch, im_group_subject(&x->r));
-    struct im_standing s = old;
+    const struct im_entry old = im_entry_of(x->e.ch, im_group_subject(&x->r));
+    struct im_entry s = old;
 
     if (x->r.action == WKIM_GROUP_MUTE)
         s.mute_until = x->r.mute_until;
@@ -186,7 +186,7 @@ static int apply_settings(struct change *x)
         im_sleepers_wake(x->e.is, x->e.txn, x->e.ch, x->r.now_ms);
         im_channel_save(x->e.is, x->e.txn, x->e.ch);
     }
-    return im_roles_store(&x->e, roles, (struct im_standing){ .role = 0 });
+    return im_roles_store(&x->e, roles, (struct im_entry){ .role = 0 });
 }
 
 static int apply_action(struct change *x)
@@ -256,7 +256,7 @@ static int apply_unless_repeated(struct change *x)
 /* Only those who may list the bans learn of one. */
 static enum im_skipped apply_why_skipped(const struct change *x, wkim_slice uid)
 {
-    const struct im_standing actor = im_standing_of(x->e.ch, x->r.actor);
+    const struct im_entry actor = im_entry_of(x->e.ch, x->r.actor);
     const bool sees_bans = !x->r.actor.n || actor.role >= WKIM_ROLE_ADMIN;
 
     if (sees_bans && im_members_has(x->e.ch->lists[WK_LIST_DENY], uid))
@@ -321,12 +321,12 @@ int im_group_forget_apply(struct im_slot *is, struct wk_txn *txn, const struct i
     if (rc == WKIM_OK)
         rc = im_channel_get(is, r.key.type, r.key.id, &e.ch);
     if (rc != WKIM_OK || !e.ch->roles ||
-        (r.key.type != WKIM_CHANNEL_LIVE && !im_standing_of(e.ch, r.uid).absent))
+        (r.key.type != WKIM_CHANNEL_LIVE && !im_entry_of(e.ch, r.uid).absent))
         return rc;
     const bool has_buckets = r.key.type == WKIM_CHANNEL_LIVE && im_roles_of(e.ch).part;
     if (has_buckets && (rc = im_mute_store(&e, r.uid, 0)) < 0)
         return rc;
-    struct im_standing s = { .uid = r.uid, .role = WKIM_ROLE_MEMBER, .mute_until = r.mute_until };
+    struct im_entry s = { .uid = r.uid, .role = WKIM_ROLE_MEMBER, .mute_until = r.mute_until };
     return im_roles_store(&e, im_roles_of(e.ch), s);
 }
 

@@ -48,7 +48,7 @@ void im_heirs_ask(struct im_slot *is, const struct im_channel *ch, wkim_slice jo
     struct asking *a = wk_memdup(&(struct asking){ .done = done, .user = user }, sizeof(*a));
     const struct im_members *members = ch->lists[WK_LIST_SUBSCRIBER];
     struct im_members_at at = { 0 };
-    struct im_standing s;
+    struct im_entry s;
     wkim_slice uid = WK_LIT("");
 
     if (!a) {
@@ -58,7 +58,7 @@ void im_heirs_ask(struct im_slot *is, const struct im_channel *ch, wkim_slice jo
     /* Each uid once: of two answers, bsearch could find either. */
     for (int n = 0; n < IM_GROUP_MEMBERS_DEFAULT && im_members_next(members, &at, &uid); n++)
         wk_buf_str(&a->uids, uid);
-    for (struct wk_cursor c = wk_cursor(im_roles_of(ch).entries); im_standing_next(&s, &c);) {
+    for (struct wk_cursor c = wk_cursor(im_roles_of(ch).entries); im_entry_next(&s, &c);) {
         if (s.role > WKIM_ROLE_MEMBER && wk_slice_cmp(s.uid, uid) > 0)
             wk_buf_str(&a->uids, s.uid);
     }

@@ -23,7 +23,7 @@ static inline bool im_group_may_join(const struct im_channel *ch, wkim_slice uid
 }
 static inline bool im_group_stays_out(const struct im_channel *ch, wkim_slice uid)
 {
-    return im_standing_of(ch, uid).absent == IM_STAYS_OUT;
+    return im_entry_of(ch, uid).absent == IM_STAYS_OUT;
 }
 static inline bool im_group_leaves(const struct im_group_change *r)
 {
@@ -70,7 +70,7 @@ void im_heirs_ask(struct im_slot *is, const struct im_channel *ch, wkim_slice jo
 bool im_group_code_admits(const struct wk_row_channel *row, struct im_roles roles, wkim_slice code,
                           uint64_t now_ms);
 bool im_group_may_add(const struct wk_row_channel *row, struct im_roles roles,
-                      struct im_standing member, uint64_t now_ms);
+                      struct im_entry member, uint64_t now_ms);
 int im_group_highest_role(const struct im_channel *ch, wkim_slice uids);
 int im_group_parse(struct im_group_change *out, wkim_slice in);
 /* The channel, with its subscribers and its deny list in memory. */

@@ -73,7 +73,7 @@ int im_group_highest_role(const struct im_channel *ch, wkim_slice uids)
     wkim_slice uid;
 
     for (struct wk_cursor c = wk_cursor(uids); im_uid_next(&uid, &c);) {
-        const int role = im_standing_of(ch, uid).role;
+        const int role = im_entry_of(ch, uid).role;
 
         highest = role > highest ? role : highest;
     }
@@ -109,9 +109,9 @@ static int judge_role_needed(struct im_roles roles, const struct im_group_change
     }
 }
 
-/* Whether a user who may read the group, and is not leaving it, has the standing for the change. */
-static int judge_standing(const struct wk_row_channel *row, struct im_standing actor,
-                          const struct im_group_change *r, int role_needed)
+/* Whether a user who may read the group, and is not leaving it, has the role for the change. */
+static int judge_power(const struct wk_row_channel *row, struct im_entry actor,
+                       const struct im_group_change *r, int role_needed)
 {
     const bool needs_voice = r->action == WKIM_GROUP_ADD || im_group_sets_invite(r);
 
@@ -121,11 +121,11 @@ static int judge_standing(const struct wk_row_channel *row, struct im_standing a
 }
 
 bool im_group_may_add(const struct wk_row_channel *row, struct im_roles roles,
-                      struct im_standing member, uint64_t now_ms)
+                      struct im_entry member, uint64_t now_ms)
 {
     const struct im_group_change r = { .action = WKIM_GROUP_ADD, .now_ms = now_ms };
 
-    return judge_standing(row, member, &r, judge_role_needed(roles, &r, 0)) == WKIM_OK;
+    return judge_power(row, member, &r, judge_role_needed(roles, &r, 0)) == WKIM_OK;
 }
 
 static int judge_actor(struct im_slot *is, struct im_channel *ch, const struct im_group_change *r,
@@ -141,7 +141,7 @@ static int judge_actor(struct im_slot *is, struct im_channel *ch, const struct i
         return IM_GROUP_UNOWNED;
     if (im_group_leaves(r))
         return WKIM_OK;
-    return judge_standing(&ch->row, im_standing_of(ch, r->actor), r,
+    return judge_power(&ch->row, im_entry_of(ch, r->actor), r,
                           judge_role_needed(roles, r, im_group_highest_role(ch, r->uids)));
 }
 
@@ -175,7 +175,7 @@ static int judge_entry(const struct im_channel *ch, const struct im_group_change
     const wkim_slice uid = im_group_subject(r);
     const bool mutes = r->action == WKIM_GROUP_MUTE;
     size_t bytes = uid.n + IM_ENTRY_BYTES;
-    struct im_standing s;
+    struct im_entry s;
 
     if (!(ch->row.open || im_members_has(ch->lists[WK_LIST_SUBSCRIBER], uid)) ||
         (!mutes && r->role == WKIM_ROLE_OWNER && im_members_has(ch->lists[WK_LIST_DENY], uid)))
@@ -186,7 +186,7 @@ static int judge_entry(const struct im_channel *ch, const struct im_group_change
         return WKIM_OK;
     if (ch->entries && bytes + ch->entries->members_bytes <= IM_ROLES_BYTES_MAX)
         return WKIM_OK;
-    for (struct wk_cursor c = wk_cursor(roles.entries); im_standing_next(&s, &c);) {
+    for (struct wk_cursor c = wk_cursor(roles.entries); im_entry_next(&s, &c);) {
         if (wk_slice_eq(s.uid, uid))
             return WKIM_OK;
         if (!s.absent && (s.role > WKIM_ROLE_MEMBER || im_is_muted(s, r->now_ms)))
@@ -199,11 +199,11 @@ static int judge_entry(const struct im_channel *ch, const struct im_group_change
 static int judge_staying_out(const struct im_channel *ch, wkim_slice uid)
 {
     size_t bytes = uid.n + IM_ENTRY_BYTES;
-    struct im_standing s;
+    struct im_entry s;
 
     if (ch->entries && bytes + ch->entries->staying_out_bytes <= IM_ROLES_BYTES_MAX / 2)
         return WKIM_OK;
-    for (struct wk_cursor c = wk_cursor(im_roles_of(ch).entries); im_standing_next(&s, &c);) {
+    for (struct wk_cursor c = wk_cursor(im_roles_of(ch).entries); im_entry_next(&s, &c);) {
         if (s.absent == IM_STAYS_OUT && !wk_slice_eq(s.uid, uid))
             bytes += s.uid.n + IM_ENTRY_BYTES;
     }

@@ -99,7 +99,7 @@ static void notify_member(struct wk_buf *b, const struct im_channel *ch, wkim_sl
 {
     if (b->oom || b->n > MEMBERS_BYTES_MAX)
         return;
-    const struct im_standing s = im_standing_of(ch, uid);
+    const struct im_entry s = im_entry_of(ch, uid);
     wk_buf_printf(b, "%s{\"uid\":", b->p[b->n - 1] == '[' ? "" : ",");
     wk_json_string(b, uid);
     if (im_members_has(ch->lists[WK_LIST_SUBSCRIBER], uid))
@@ -118,7 +118,7 @@ static void notify_hint(struct im_slot *is, const struct im_command *cmd,
     struct wk_buf b = WK_BUF_INIT;
     struct im_group_change r;
     struct im_channel *ch;
-    struct im_standing s;
+    struct im_entry s;
     wkim_slice uids, uid;
 
     if (notify_concerned(cmd->call, &uids) && im_group_open(is, key, &ch) == WKIM_OK) {
@@ -126,10 +126,10 @@ static void notify_hint(struct im_slot *is, const struct im_command *cmd,
 
         wk_buf_printf(&b, ",\"member_count\":%" PRIu64 ",\"members\":[", ch->row.n_subscribers);
         for (struct wk_cursor c = wk_cursor(uids); im_uid_next(&uid, &c);) {
-            if (!new_owner || im_standing_of(ch, uid).role == WKIM_ROLE_MEMBER)
+            if (!new_owner || im_entry_of(ch, uid).role == WKIM_ROLE_MEMBER)
                 notify_member(&b, ch, uid, now_ms);
         }
-        for (struct wk_cursor c = wk_cursor(admins); im_standing_next(&s, &c);) {
+        for (struct wk_cursor c = wk_cursor(admins); im_entry_next(&s, &c);) {
             if (s.role > WKIM_ROLE_MEMBER)
                 notify_member(&b, ch, s.uid, now_ms);
         }
@@ -149,10 +149,10 @@ static void notify_viewer(struct im_slot *is, const struct wk_channel_key *key, 
     const uint64_t now_ms = im_wall_ms(is->im);
     struct wk_buf data = WK_BUF_INIT;
     struct im_channel *ch;
-    struct im_standing s;
+    struct im_entry s;
 
     if (im_channel_get(is, key->type, key->id, &ch) != WKIM_OK ||
-        im_standing_get(wk_slot_store(is->slot), wk_slot_id(is->slot), key, im_roles_of(ch), uid,
+        im_entry_get(wk_slot_store(is->slot), wk_slot_id(is->slot), key, im_roles_of(ch), uid,
                         &s) != WKIM_OK)
         return;
     wk_buf_printf(&data, "{\"channel_id\":");

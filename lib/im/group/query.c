@@ -17,13 +17,13 @@ static int query_state(struct im_slot *is, struct wk_call *c, const struct query
 {
     struct im_room_state state = { .slow_mode = q->channel.slow_mode_s,
                                    .admins_send = q->roles.admins_send };
-    struct im_standing own = { .role = 0 };
+    struct im_entry own = { .role = 0 };
     struct wk_buf row = WK_BUF_INIT;
     struct im_profile profile = { .flags = 0 };
     int rc = im_profile_get(wk_slot_store(is->slot), c->slot, &q->request.key, &row, &profile);
 
     if (rc == WKIM_OK && q->request.uid.n)
-        rc = im_standing_get(wk_slot_store(is->slot), wk_slot_id(is->slot), &q->request.key,
+        rc = im_entry_get(wk_slot_store(is->slot), wk_slot_id(is->slot), &q->request.key,
                              q->roles, q->request.uid, &own);
     state.role = own.role;
     state.mute_until = im_is_muted(own, im_wall_ms(is->im)) ? own.mute_until : 0;
@@ -59,7 +59,7 @@ struct mutes {
     wkim_slice after;
     uint64_t now_ms;
     size_t wanted;         /* the page, and one more */
-    struct wk_buf entries; /* (im_standing)*, about twice as many at most */
+    struct wk_buf entries; /* (im_entry)*, about twice as many at most */
     size_t n;
     size_t in_order;    /* of these, from the rows of entries */
     struct wk_buf last; /* the uid of the last wanted one, once there are enough */
@@ -67,20 +67,20 @@ struct mutes {
 
 static int query_compare(const void *a, const void *b)
 {
-    return wk_slice_cmp(((const struct im_standing *)a)->uid, ((const struct im_standing *)b)->uid);
+    return wk_slice_cmp(((const struct im_entry *)a)->uid, ((const struct im_entry *)b)->uid);
 }
 
 /* Sorts the entries, and drops those beyond the wanted ones. */
 static int query_keep_first(struct mutes *m)
 {
-    struct im_standing *all = m->entries.oom ? NULL : wk_calloc(m->n + 1, sizeof(*all));
+    struct im_entry *all = m->entries.oom ? NULL : wk_calloc(m->n + 1, sizeof(*all));
     struct wk_cursor entries = wk_cursor(wk_buf_slice(&m->entries));
     struct wk_buf kept = WK_BUF_INIT;
 
     if (!all)
         return WKIM_ENOMEM;
     for (size_t i = 0; i < m->n; i++)
-        (void)im_standing_take(&all[i], &entries);
+        (void)im_entry_take(&all[i], &entries);
     qsort(all, m->n, sizeof(*all), query_compare);
     if (m->n >= m->wanted) {
         m->n = m->wanted;
@@ -88,22 +88,22 @@ static int query_keep_first(struct mutes *m)
         wk_buf_bytes(&m->last, all[m->n - 1].uid.p, all[m->n - 1].uid.n);
     }
     for (size_t i = 0; i < m->n; i++)
-        im_standing_encode(&kept, &all[i]);
+        im_entry_encode(&kept, &all[i]);
     wk_free(all);
     wk_buf_fini(&m->entries);
     m->entries = kept;
     return kept.oom || m->last.oom ? WKIM_ENOMEM : WKIM_OK;
 }
 
-static bool query_lists(const struct mutes *m, struct im_standing s)
+static bool query_lists(const struct mutes *m, struct im_entry s)
 {
     return !s.absent && im_is_muted(s, m->now_ms) && wk_slice_cmp(s.uid, m->after) > 0;
 }
 
-static int query_offer(struct mutes *m, struct im_standing s)
+static int query_offer(struct mutes *m, struct im_entry s)
 {
     if (query_lists(m, s) && (!m->last.n || wk_slice_cmp(s.uid, wk_buf_slice(&m->last)) < 0)) {
-        im_standing_encode(&m->entries, &s);
+        im_entry_encode(&m->entries, &s);
         m->n++;
     }
     return m->n >= 2 * m->wanted ? query_keep_first(m) : WKIM_OK;
@@ -111,10 +111,10 @@ static int query_offer(struct mutes *m, struct im_standing s)
 
 static int query_offer_all(struct mutes *m, wkim_slice entries)
 {
-    struct im_standing s;
+    struct im_entry s;
     int rc = WKIM_OK;
 
-    for (struct wk_cursor c = wk_cursor(entries); rc == WKIM_OK && im_standing_next(&s, &c);)
+    for (struct wk_cursor c = wk_cursor(entries); rc == WKIM_OK && im_entry_next(&s, &c);)
         rc = query_offer(m, s);
     return rc;
 }
@@ -128,7 +128,7 @@ static int query_take_row(void *arg, wkim_slice key, wkim_slice row)
     return roles.part == IM_ROLES_ENTRY ? 1 : query_offer_all(arg, roles.entries);
 }
 
-static int query_take_entry(void *arg, struct im_standing s)
+static int query_take_entry(void *arg, struct im_entry s)
 {
     struct mutes *m = arg;
     const int rc = query_offer(m, s);
@@ -159,9 +159,9 @@ static int query_mutes(struct im_slot *is, struct wk_call *c, const struct query
     struct mutes m = { .after = q->request.after,
                        .now_ms = im_wall_ms(is->im),
                        .wanted = (size_t)q->request.limit + 1 };
-    struct im_standing s = { .role = WKIM_ROLE_OWNER };
+    struct im_entry s = { .role = WKIM_ROLE_OWNER };
     int rc = q->request.uid.n
-                 ? im_standing_get(store, c->slot, &q->request.key, q->roles, q->request.uid, &s)
+                 ? im_entry_get(store, c->slot, &q->request.key, q->roles, q->request.uid, &s)
                  : WKIM_OK;
 
     if (rc == WKIM_OK && s.role < WKIM_ROLE_ADMIN)
@@ -171,11 +171,11 @@ static int query_mutes(struct im_slot *is, struct wk_call *c, const struct query
     if (rc >= 0)
         rc = query_keep_first(&m);
     struct wk_cursor entries = wk_cursor(wk_buf_slice(&m.entries));
-    for (size_t i = 0; rc == WKIM_OK && i < q->request.limit && im_standing_next(&s, &entries);
+    for (size_t i = 0; rc == WKIM_OK && i < q->request.limit && im_entry_next(&s, &entries);
          i++) {
         if (q->request.key.type == WKIM_CHANNEL_LIVE) /* a bucket has no roles */
             s.role = im_roles_find(q->roles, s.uid).role;
-        im_standing_encode(&c->out, &s);
+        im_entry_encode(&c->out, &s);
     }
     c->number[0] = rc == WKIM_OK && m.n > q->request.limit;
     wk_buf_fini(&m.entries);

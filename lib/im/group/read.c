@@ -23,24 +23,24 @@ struct selection {
     struct wk_buf entries;
 };
 
-static int read_take_in_range(void *arg, struct im_standing s)
+static int read_take_in_range(void *arg, struct im_entry s)
 {
     struct selection *x = arg;
 
     if (wk_slice_cmp(s.uid, x->range.last) > 0)
         return 1;
     if (!s.absent)
-        im_standing_encode(&x->entries, &s);
+        im_entry_encode(&x->entries, &s);
     return 0;
 }
 
-static int read_take_any(void *arg, struct im_standing s)
+static int read_take_any(void *arg, struct im_entry s)
 {
     struct selection *x = arg;
     const bool shown = !s.absent && (s.role > WKIM_ROLE_MEMBER || im_is_muted(s, x->now_ms));
 
     if (shown)
-        im_standing_encode(&x->entries, &s);
+        im_entry_encode(&x->entries, &s);
     return shown;
 }
 

@@ -13,7 +13,7 @@
 #include "im/channel/bounds.h"
 #include "im/channel/channel.h"
 #include "im/channel/due.h"
-#include "im/channel/file_links.h"
+#include "im/files/file_links.h"
 #include "im/channel/gaps.h"
 #include "im/channel/limits.h"
 #include "im/channel/mention.h"

@@ -9,7 +9,7 @@
 #include "im/row_forms.h"
 
 #include "im/channel/due.h"
-#include "im/channel/file_links.h"
+#include "im/files/file_links.h"
 #include "im/channel/pins.h"
 #include "im/conversation/index.h"
 #include "im/effect_requests.h"
@@ -19,7 +19,7 @@
 #include "im/group_requests.h"
 #include "im/history/sweep.h"
 #include "im/history_requests.h"
-#include "im/owner.h"
+#include "im/tenure.h"
 #include "im/profile.h"
 #include "im/push_requests.h"
 #include "im/records/records.h"
@@ -79,7 +79,7 @@ static bool form_is_read(const struct wk_cursor *c)
 
 static void form_roles(struct wk_cursor *c)
 {
-    struct im_standing standing;
+    struct im_entry entry;
     struct im_invite invite;
     struct im_roles roles;
 
@@ -88,7 +88,7 @@ static void form_roles(struct wk_cursor *c)
     struct wk_cursor entries = wk_cursor(roles.entries), tail = wk_cursor(roles.invite);
     unsigned n = 0;
 
-    while (im_standing_next(&standing, &entries))
+    while (im_entry_next(&entry, &entries))
         n++;
     (void)im_invite_next(&invite, &tail);
     c->bad = !form_is_read(&entries) || !form_is_read(&tail) || roles.part > IM_ROLES_ENTRY ||
@@ -384,7 +384,7 @@ static void form_read(enum im_table table, wkim_slice key, struct wk_cursor *c)
     case IM_TABLE_GROUP_REQUEST:
     case IM_TABLE_REVISION_INDEX: form_number_and_id(c); break;
     case IM_TABLE_GROUP: form_roles(c); break;
-    case IM_TABLE_OWNER: (void)im_owner_take(&(struct im_owner){ 0 }, c); break;
+    case IM_TABLE_TENURE: (void)im_tenure_take(&(struct im_tenure){ 0 }, c); break;
     case IM_TABLE_REHEARSAL: form_skip(c, 1); break;
     case IM_TABLE_RESTORE: (void)im_restore_state_take(&(struct im_restore_state){ 0 }, c); break;
     case IM_TABLE_SKIPPED: form_skipped(c); break;

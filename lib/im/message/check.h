@@ -35,8 +35,8 @@ struct im_check {
     enum wkim_action action;
     bool hide_deleted; /* also hide what the user deleted with the conversation (level 3) */
     bool asks_ban;     /* refuse a banned user, which hide_deleted and every write do anyway */
-    /* Not 0: the entry node has asked the user's slot for this request (node/checks.h).  No ban
-     * stands against the action, and the user has cleared the messages below this number. */
+    /* Not 0: the entry node has asked the user's slot for this request (node/service/checks.h).  No
+     * ban stands against the action, and the user has cleared the messages below this number. */
     uint64_t checked;
     /* Takes the call back, and borrows one verdict for each key. */
     void (*then)(struct im_slot *is, struct wk_call *c, const struct im_verdict *v, size_t n);

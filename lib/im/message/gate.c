@@ -22,7 +22,7 @@ static bool gate_is_system(struct im_slot *is, wkim_slice uid)
 
 static bool gate_is_admin(const struct im_channel *ch, wkim_slice uid)
 {
-    return im_standing_of(ch, uid).role >= WKIM_ROLE_ADMIN;
+    return im_entry_of(ch, uid).role >= WKIM_ROLE_ADMIN;
 }
 
 /* The key of the user's bucket.  It includes the setting, so a shorter pause applies at once. */

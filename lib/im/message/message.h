@@ -1,7 +1,7 @@
 /* Messages on their way in: SEND and the data source.  @shard of the slot. */
 #ifndef WK_IM_MESSAGE_MESSAGE_H
 #define WK_IM_MESSAGE_MESSAGE_H
-#include "im/channel/file_links.h"
+#include "im/files/file_links.h"
 #include "im/internal.h"
 
 /* message.c */
@@ -21,13 +21,6 @@ enum wk_call_result im_members_as_handle(struct im_slot *is, struct wk_call *c);
 enum wk_call_result im_access_handle(struct im_slot *is, struct wk_call *c);
 /* user_check.c */
 enum wk_call_result im_user_check_handle(struct im_slot *is, struct wk_call *c);
-/* files.c */
-enum wk_call_result im_files_handle(struct im_slot *is, struct wk_call *c);
-enum wk_call_result im_file_get_handle(struct im_slot *is, struct wk_call *c);
-/* file_list.c */
-enum wk_call_result im_file_list_handle(struct im_slot *is, struct wk_call *c);
-/* file_due.c */
-enum wk_call_result im_files_due_handle(struct im_slot *is, struct wk_call *c);
 /* live.c */
 enum wk_call_result im_live_renew_handle(struct im_slot *is, struct wk_call *c);
 enum wk_call_result im_live_info_handle(struct im_slot *is, struct wk_call *c);

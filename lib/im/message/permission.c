@@ -203,8 +203,8 @@ static enum im_refusal permission_to_read(const struct im_actor *s)
     return permission_check(s, WK_LIST_SUBSCRIBER, IM_REFUSED_NO_SUBSCRIBER);
 }
 
-static int permission_standing(const struct im_actor *a, struct im_roles roles,
-                               enum wkim_action action, struct im_standing *out)
+static int permission_entry(const struct im_actor *a, struct im_roles roles,
+                               enum wkim_action action, struct im_entry *out)
 {
     const struct wk_channel_key key = { a->id->channel_type, a->id->base };
     const bool needs_no_bucket = key.type == WKIM_CHANNEL_LIVE && action == IM_ACTION_ADMINISTER;
@@ -212,9 +212,9 @@ static int permission_standing(const struct im_actor *a, struct im_roles roles,
     if (!roles.part || needs_no_bucket)
         *out = im_roles_find(roles, a->uid);
     else if (a->ch && a->ch->entries)
-        *out = im_standing_of(a->ch, a->uid);
+        *out = im_entry_of(a->ch, a->uid);
     else
-        return im_standing_get(wk_slot_store(a->is->slot), wk_slot_id(a->is->slot), &key, roles,
+        return im_entry_get(wk_slot_store(a->is->slot), wk_slot_id(a->is->slot), &key, roles,
                                a->uid, out);
     return WKIM_OK;
 }
@@ -222,9 +222,9 @@ static int permission_standing(const struct im_actor *a, struct im_roles roles,
 static enum im_refusal permission_of_role(const struct im_actor *a, struct im_roles roles,
                                           enum wkim_action action)
 {
-    struct im_standing s;
+    struct im_entry s;
 
-    if (permission_standing(a, roles, action, &s) != WKIM_OK)
+    if (permission_entry(a, roles, action, &s) != WKIM_OK)
         return IM_REFUSED_LIST_UNREADABLE;
     if (action == IM_ACTION_ADMINISTER)
         return (roles.owned || a->row->open) && s.role >= WKIM_ROLE_ADMIN ? IM_PERMITTED

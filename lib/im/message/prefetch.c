@@ -2,7 +2,7 @@
 #include "im/message/internal.h"
 #include "im/client.h"
 #include "cluster/prefetch.h"
-#include "im/channel/file_links.h"
+#include "im/files/file_links.h"
 #include "im/channel/load.h"
 #include "im/channel/mention.h"
 #include "im/channel/sent.h"
@@ -79,8 +79,8 @@ static void prefetch_for_user(struct im_slot *is, const struct send *s, uint32_t
     if (!ch || !ch->row.open)
         return;
     const struct wk_channel_key key = im_channel_key(ch);
-    (void)im_standing_get(wk_slot_store(is->slot), wk_slot_id(is->slot), &key, im_roles_of(ch),
-                          s->record.from_uid, &(struct im_standing){ .role = 0 });
+    (void)im_entry_get(wk_slot_store(is->slot), wk_slot_id(is->slot), &key, im_roles_of(ch),
+                          s->record.from_uid, &(struct im_entry){ .role = 0 });
 }
 
 void im_send_prefetch(struct im_slot *is, wkim_slice in)

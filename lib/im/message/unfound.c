@@ -1,9 +1,9 @@
 /* Remembers deletions that found no message, so that a repair cannot undo them.
  *
- * Most replicas may have lost a message that one still has, or has set aside (node/merge.c).  Its
- * deletion then finds nothing and leaves no hole.  So in a cluster, each number, id or
- * client_msg_no that was named in vain gets a tombstone without a sequence number, whose message_id
- * is a hash of that name and whose digest is the time.
+ * Most replicas may have lost a message that one still has, or has set aside
+ * (node/recovery/merge.c).  Its deletion then finds nothing and leaves no hole.  So in a cluster,
+ * each number, id or client_msg_no that was named in vain gets a tombstone without a sequence
+ * number, whose message_id is a hash of that name and whose digest is the time.
  *
  * These rows lie behind the ring of ordinary tombstones, and end as those do.  A channel has at
  * most PLACES of them: a name replaces an earlier one whose hash leads to the same place. */

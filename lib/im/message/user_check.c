@@ -1,6 +1,6 @@
 /* Answers all that a request of the client API needs from its user's slot in one question: the
  * token, the bans, the cleared position of a conversation, and the charge for what the user
- * publishes.  Nothing is read or charged unless the token passes.  See node/checks.h. */
+ * publishes.  Nothing is read or charged unless the token passes.  See node/service/checks.h. */
 #include "im/message/message.h"
 #include "im/access_requests.h"
 #include "im/charge.h"

@@ -2,7 +2,7 @@
 #include "im/update/update.h"
 #include "im/access_requests.h"
 #include "im/actor.h"
-#include "im/channel/file_links.h"
+#include "im/files/file_links.h"
 #include "im/channel/channel.h"
 #include "im/channel/mention.h"
 #include "im/channel/pins.h"

@@ -407,7 +407,7 @@ static int apply_to_message(struct change *x)
         return rc;
     if (x->cmd->op == IM_REVOKE && !wk_slice_eq(x->u.uid, x->message.from_uid) &&
         im_roles_apply(x->ch->type, &x->ch->row) &&
-        im_standing_of(x->ch, x->u.uid).role >= WKIM_ROLE_ADMIN)
+        im_entry_of(x->ch, x->u.uid).role >= WKIM_ROLE_ADMIN)
         x->u.flags &= (uint8_t)~IM_UPDATE_ENFORCE; /* admins moderate without a time limit */
     if (x->u.flags & IM_UPDATE_ENFORCE && !wk_slice_eq(x->u.uid, x->message.from_uid))
         return IM_UPDATE_NOT_AUTHOR;

@@ -1,6 +1,7 @@
 /* Admits IM_CONV_STATE on the leader of the user's slot.  It asks the channel's slot for access
  * and for the last sequence number.  A read first sets its receipt there: if that works, its answer
- * settles both questions.  For the client API, the entry node has done both (node/checks.h). */
+ * settles both questions.  For the client API, the entry node has done both
+ * (node/service/checks.h). */
 #include "im/update/update.h"
 #include "im/access_requests.h"
 #include "im/actor.h"

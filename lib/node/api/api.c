@@ -1,8 +1,8 @@
 /* From a public call to a call of a slot, and back into the caller's queue. */
 #include "node/reply.h"
 #include "base/limits.h"
-#include "node/checks.h"
-#include "node/level.h"
+#include "node/service/checks.h"
+#include "node/peers/level.h"
 #include "store/fork.h"
 
 int wk_api_started(const struct wkim_node *n)

@@ -2,13 +2,13 @@
 #include <stdio.h>
 #include "im/access_requests.h"
 #include "im/flag_requests.h"
-#include "node/flags.h"
+#include "node/service/flags.h"
 #include "node/api/target.h"
-#include "node/client.h"
+#include "node/service/client.h"
 #include "base/limits.h"
 #include "im/answer.h"
 #include "node/node.h"
-#include "node/people.h"
+#include "node/service/people.h"
 
 _Static_assert(WK_KEEP_DIRECT_BAN == IM_KEEP_DIRECT_BAN, "keep is passed on as it is");
 _Static_assert(WK_KEEP_NOTHING_DELETED == IM_KEEP_NOTHING_DELETED, "keep is passed on as it is");

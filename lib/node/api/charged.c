@@ -1,5 +1,5 @@
 /* Calls that are charged to a user's budget (im/charge.h) once their check has passed. */
-#include "node/charged.h"
+#include "node/service/charged.h"
 
 #include <inttypes.h>
 #include <stdio.h>

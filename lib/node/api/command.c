@@ -1,6 +1,6 @@
 #include "node/reply.h"
 #include <wkim/command.h>
-#include "node/client.h"
+#include "node/service/client.h"
 #include "node/node.h"
 
 int wk_commands_sync(wkim_node *n, wkim_slice uid, uint32_t limit, bool enforce, wkim_queue *q,

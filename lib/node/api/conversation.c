@@ -6,8 +6,8 @@
 #include "im/state_requests.h"
 #include "im/sync_requests.h"
 #include "node/api/target.h"
-#include "node/catch_up.h"
-#include "node/client.h"
+#include "node/service/catch_up.h"
+#include "node/service/client.h"
 #include "node/node.h"
 
 /* Writes the number of keys, then each key, with `seq` behind it where wanted.  On failure *in is

@@ -2,7 +2,7 @@
 #include "node/api/target.h"
 #include "im/refusal.h"
 #include "im/state_requests.h"
-#include "node/checks.h"
+#include "node/service/checks.h"
 
 #define YEAR_2017_S 1500000000
 #define ALL_FIELDS (WKIM_CONVERSATION_MUTE | WKIM_CONVERSATION_PIN | WKIM_CONVERSATION_EXTRA)

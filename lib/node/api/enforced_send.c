@@ -5,7 +5,7 @@
 #include "im/actor.h"
 #include "im/charge.h"
 #include "im/client.h"
-#include "node/send_rules.h"
+#include "node/send/send_rules.h"
 
 static void enforced_on_account(struct wk_call *c)
 {

@@ -13,7 +13,7 @@ struct wk_enforced {
     void (*then)(struct wk_enforced *e, enum im_refusal why);
 };
 
-/* The steps before moderation.  r is as for node/send_rules.h. */
+/* The steps before moderation.  r is as for node/send/send_rules.h. */
 void wk_enforced_check(struct wk_enforced *e, const struct wk_record *r);
 /* The steps after it.  IM_PERMITTED: the call has the result from the slots, and awaits done(). */
 void wk_enforced_send(struct wk_enforced *e);

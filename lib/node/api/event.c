@@ -6,7 +6,7 @@
 #include "im/event/lane.h"
 #include "im/event/requests.h"
 #include "node/node.h"
-#include "node/user_event.h"
+#include "node/service/user_event.h"
 #include "proto/event_payload.h"
 
 struct text {

@@ -1,6 +1,6 @@
 /* Streams as plain text.  The wire and the store hold a stream's text inside JSON, which a C
  * program should neither have to write nor to parse. */
-#include "node/user_event.h"
+#include "node/service/user_event.h"
 
 #include "base/base64.h"
 #include "base/json_write.h"

@@ -3,7 +3,7 @@
 #include <stdio.h>
 #include "bundle/bundle.h"
 #include "config/config.h"
-#include "im/channel/file_links.h"
+#include "im/files/file_links.h"
 #include "im/channel/pins.h"
 #include "im/channel/roles.h"
 #include "im/conversation/state.h"

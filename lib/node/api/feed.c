@@ -2,7 +2,7 @@
 #include "node/reply.h"
 #include "im/feed/feed.h"
 #include <stdio.h>
-#include "node/feed.h"
+#include "node/service/feed.h"
 
 int wk_node_feed_ready(const wkim_node *n)
 {

@@ -8,11 +8,11 @@
 #include "crypto/crypto.h"
 #include "im/channel/roles.h"
 #include "im/profile.h"
-#include "node/client.h"
-#include "node/flags.h"
-#include "node/level.h"
-#include "node/people.h"
-#include "node/rooms.h"
+#include "node/service/client.h"
+#include "node/service/flags.h"
+#include "node/peers/level.h"
+#include "node/service/people.h"
+#include "node/service/rooms.h"
 
 #define ID_BYTES 24 /* hexadecimal digits */
 
@@ -109,7 +109,7 @@ const char *wk_group_why_skipped(const wkim_group_result *result, size_t i)
     return i < causes.n && causes.p[i] < IM_SKIPPED_CAUSES ? names[causes.p[i]] : NULL;
 }
 
-static wkim_group_member group_member(struct im_standing s, uint64_t now_ms)
+static wkim_group_member group_member(struct im_entry s, uint64_t now_ms)
 {
     return (wkim_group_member){ .size = sizeof(wkim_group_member),
                                 .uid = s.uid,
@@ -134,9 +134,9 @@ static int group_fill_info(const struct wk_api_call *a, struct wkim_reply *r)
         group_member(im_roles_find(roles, wk_buf_slice(&a->text)), now_ms);
     const struct im_invite invite = im_invite_at(roles.invite, now_ms);
     struct wk_buf members = WK_BUF_INIT;
-    struct im_standing s;
+    struct im_entry s;
 
-    for (struct wk_cursor c = wk_cursor(roles.entries); im_standing_next(&s, &c);) {
+    for (struct wk_cursor c = wk_cursor(roles.entries); im_entry_next(&s, &c);) {
         const wkim_group_member m = group_member(s, now_ms);
         if (!s.absent && (m.role > WKIM_ROLE_MEMBER || m.mute_until))
             wk_buf_bytes(&members, &m, sizeof(m));
@@ -159,9 +159,9 @@ static int group_read_mutes(const struct wk_api_call *a, struct wkim_reply *r)
 {
     struct wk_buf members = WK_BUF_INIT;
     wkim_slice last = WK_LIT("");
-    struct im_standing s;
+    struct im_entry s;
 
-    for (struct wk_cursor c = wk_cursor(wk_buf_slice(&r->bytes)); im_standing_next(&s, &c);) {
+    for (struct wk_cursor c = wk_cursor(wk_buf_slice(&r->bytes)); im_entry_next(&s, &c);) {
         const wkim_group_member m = group_member(s, 0); /* the leader has left out ended ones */
 
         wk_buf_bytes(&members, &m, sizeof(m));

@@ -17,7 +17,7 @@
 #include "node/data.h"
 #include "node/discovery.h"
 #include "node/hook.h"
-#include "node/level.h"
+#include "node/peers/level.h"
 #include "store/level.h"
 
 #define PROGRESS_RECORDS 1024 /* between two looks at the clock */

@@ -189,11 +189,11 @@ static int chat_judge_member(void *arg, wkim_slice uid, const struct wk_row_memb
 static int chat_judge_roles(const struct judging *j)
 {
     struct wk_buf roles = WK_BUF_INIT;
-    struct im_standing s;
+    struct im_entry s;
     int rc = import_chat_roles(j->p, j->c, &roles);
     struct wk_cursor entries = wk_cursor(im_roles_from(wk_buf_slice(&roles)).entries);
 
-    while (rc == WKIM_OK && im_standing_next(&s, &entries)) {
+    while (rc == WKIM_OK && im_entry_next(&s, &entries)) {
         if (im_is_muted(s, j->p->i->now_ms) || s.absent == IM_STAYS_OUT)
             rc = chat_refuse(j, "somebody is muted here, or has chosen to stay out", s.uid);
     }

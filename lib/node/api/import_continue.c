@@ -148,13 +148,13 @@ static int continue_merge_roles(struct import_plan *p, struct import_chat *c)
 {
     struct wk_buf stored = WK_BUF_INIT, merged = WK_BUF_INIT;
     struct wk_item member = import_chat_item(c, WK_ITEM_MEMBER);
-    struct im_standing s;
+    struct im_entry s;
     int rc = import_chat_roles(p, c, &stored);
     const struct im_roles theirs = im_roles_from(wk_buf_slice(&c->roles));
     struct im_roles ours = im_roles_from(wk_buf_slice(&stored));
 
     member.list = WK_LIST_SUBSCRIBER;
-    for (struct wk_cursor at = wk_cursor(ours.entries); !rc && im_standing_next(&s, &at);) {
+    for (struct wk_cursor at = wk_cursor(ours.entries); !rc && im_entry_next(&s, &at);) {
         const bool stays_owner = s.role == WKIM_ROLE_OWNER && !im_roles_owner(theirs).n;
 
         member.uid = s.uid;

@@ -14,7 +14,7 @@
 #include "im/state_requests.h"
 #include "im/update/update.h"
 #include "im/row_forms.h"
-#include "node/level.h"
+#include "node/peers/level.h"
 
 #define ROW_BYTES_MAX (WK_WAL_RECORD_BYTES_MAX / 2)
 #define K(kind) (1u << WK_ITEM_##kind)

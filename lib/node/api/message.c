@@ -7,9 +7,9 @@
 #include "im/repeat.h"
 #include "node/admit.h"
 #include "node/api/view.h"
-#include "node/client.h"
-#include "node/message_call.h"
-#include "node/retention.h"
+#include "node/service/client.h"
+#include "node/send/message_call.h"
+#include "node/removal/retention.h"
 
 #include <stdio.h>
 

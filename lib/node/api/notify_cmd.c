@@ -4,7 +4,7 @@
 #include <stdio.h>
 
 #include "base/cursor.h"
-#include "node/message_call.h"
+#include "node/send/message_call.h"
 
 void wk_notify_cmd_target(struct wk_buf *text, uint8_t channel_type, wkim_slice channel_id,
                           wkim_slice login_uid)

@@ -1,6 +1,6 @@
 /* The calls of wkim/profile.h for profiles, blocks and presence. */
-#include "node/people.h"
-#include "node/rooms.h"
+#include "node/service/people.h"
+#include "node/service/rooms.h"
 
 #include <stdio.h>
 

@@ -1,7 +1,7 @@
 /* The calls of wkim/push.h. */
 #include "node/reply.h"
 #include "im/push_requests.h"
-#include "node/push_address.h"
+#include "node/notify/push_address.h"
 
 static void push_encode(struct wk_buf *in, struct im_registration r)
 {

@@ -4,8 +4,8 @@
 #include "im/flag_requests.h"
 #include "im/group_requests.h"
 #include "im/live_requests.h"
-#include "node/flags.h"
-#include "node/people.h"
+#include "node/service/flags.h"
+#include "node/service/people.h"
 
 int wk_room_check(const wkim_node *n, int open, int slow_mode)
 {

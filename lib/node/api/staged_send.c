@@ -1,7 +1,7 @@
 /* The steps of a call that publishes, on the node that takes it: the rules for its content, the
- * stages of moderation (node/stages.h), and its user's budget.  The slot then applies the access
- * rule and the gate of a room.  content.c has what differs between messages, edits, reactions,
- * events and profiles.
+ * stages of moderation (node/send/stages.h), and its user's budget.  The slot then applies the
+ * access rule and the gate of a room.  content.c has what differs between messages, edits,
+ * reactions, events and profiles.
  *
  * Calls wait on the shard of their slot.  Sends have one lane per channel, and enforced ones per
  * sender too, so a slow verdict delays no others.  An edit waits only for edits of earlier versions
@@ -10,10 +10,10 @@
 #include "node/api/content.h"
 #include "node/api/enforced_send.h"
 #include "node/api/target.h"
-#include "node/checks.h"
-#include "node/people.h"
+#include "node/service/checks.h"
+#include "node/service/people.h"
 #include "node/reply.h"
-#include "node/send_rules.h"
+#include "node/send/send_rules.h"
 
 #include "im/charge.h"
 #include "im/client.h"

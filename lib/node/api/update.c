@@ -1,5 +1,5 @@
 /* The calls of wkim/update.h. */
-#include "node/file_ids.h"
+#include "node/files/file_ids.h"
 #include "node/api/target.h"
 #include <stdio.h>
 #include <wkim/access.h>
@@ -8,8 +8,8 @@
 #include "node/admit.h"
 #include "node/api/notify_cmd.h"
 #include "node/api/view.h"
-#include "node/checks.h"
-#include "node/client.h"
+#include "node/service/checks.h"
+#include "node/service/client.h"
 
 #define PAGE_DEFAULT 100
 #define PLACEHOLDER "{\"type\":1006,\"content\":\"This message was recalled\"}"

@@ -2,7 +2,7 @@
 #include "base/limits.h"
 #include "cluster/scatter.h"
 #include "im/answer.h"
-#include "node/people.h"
+#include "node/service/people.h"
 
 int wkim_user_token_set(wkim_node *n, wkim_slice uid, wkim_slice token, uint8_t device_flag,
                         uint8_t device_level, wkim_queue *q, uint64_t tag)

@@ -1,6 +1,6 @@
 /* A user's event passes the access rule, the budget of sends and moderation, in this order.  The
  * call starts as the access check, with the event in its `text`. */
-#include "node/user_event.h"
+#include "node/service/user_event.h"
 
 #include <stdio.h>
 

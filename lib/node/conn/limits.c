@@ -3,8 +3,8 @@
 
 #include <stdio.h>
 
-#include "node/charged.h"
-#include "node/send_rules.h"
+#include "node/service/charged.h"
+#include "node/send/send_rules.h"
 
 /* Connections of one address; shared by all shards. */
 struct wk_address {

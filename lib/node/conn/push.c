@@ -2,7 +2,7 @@
 #include "node/conn/conn.h"
 #include <stdio.h>
 #include "im/recent.h"
-#include "node/message_call.h"
+#include "node/send/message_call.h"
 #include "proto/jsonrpc.h"
 
 #define LARGE_BYTES 1024 /* smaller ones are counted when written, in the same round */

@@ -3,7 +3,7 @@
 #include "node/conn/conn.h"
 #include "base/hash.h"
 #include "im/recent.h"
-#include "node/reread.h"
+#include "node/notify/reread.h"
 
 #define REREADING_MAX 32 /* connections of a shard, which leaves the readers to other calls */
 #define TURN_MS 512      /* others try again within this time */

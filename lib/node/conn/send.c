@@ -4,8 +4,8 @@
 #include "im/charge.h"
 #include "im/client.h"
 #include "im/repeat.h"
-#include "node/clock.h"
-#include "node/send_rules.h"
+#include "node/peers/clock.h"
+#include "node/send/send_rules.h"
 
 /* Of SENDs that are not yet answered.  Later ones wait behind them: when the clients of a shard
  * have so many under way, each is read only while it has few. */
@@ -14,7 +14,7 @@
 #define SEND_POOL_MAX 4096
 #define ORDER_MS 500 /* how long a SENDACK waits for those of earlier SENDs */
 
-/* One SEND until its SENDACK: it is in the stages (node/stages.h), it is in the slots, or its
+/* One SEND until its SENDACK: it is in the stages (node/send/stages.h), it is in the slots, or its
  * result is known and waits for that of an earlier SEND. */
 struct send_op {
     struct wk_call call;

@@ -1,7 +1,7 @@
 /* Connections over a socket of ours: readiness from the shard's loop, reads into one buffer per
  * shard, one write per flush; for old clients one write per frame. */
 #include "node/conn/conn.h"
-#include "node/ready.h"
+#include "node/health/ready.h"
 #include "proto/codec.h"
 
 #define PACED_VERSION_MAX 3

@@ -1,6 +1,6 @@
-/* Passes the requests of a user's WebSocket to the client API (node/tunnel.h).  Visitors keep to
- * HTTP, because the time slices of their class do not cover this work. */
-#include "node/tunnel.h"
+/* Passes the requests of a user's WebSocket to the client API (node/service/tunnel.h).  Visitors
+ * keep to HTTP, because the time slices of their class do not cover this work. */
+#include "node/service/tunnel.h"
 
 #include "node/conn/foreign.h"
 #include "proto/codec.h"

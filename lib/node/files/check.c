@@ -20,13 +20,13 @@
 #include "backup/files.h"
 #include "backup/lost.h"
 #include "cluster/verify.h"
-#include "im/channel/file_records.h"
+#include "im/files/file_records.h"
 #include "im/restored.h"
 #include "node/data.h"
 #include "node/files/dir.h"
 #include "node/files/owner.h"
-#include "node/level.h"
-#include "node/restore.h"
+#include "node/peers/level.h"
+#include "node/backup/restore.h"
 #include "node/task.h"
 
 #define ROUND_MARK "FILES_ROUND" /* It counts the shares that this node has read. */

@@ -30,14 +30,14 @@ uint64_t wk_claim_period_ms(const struct wk_mark *m)
 
 /* ---- the record ------------------------------------------------------------------------------ */
 
-static const bool allowed_moves[IM_OWNER_ROLES][IM_OWNER_ROLES] = {
-    [IM_OWNER_WATCHES] = { [IM_OWNER_OWNS] = true, [IM_OWNER_IS_COPY] = true },
-    [IM_OWNER_OWNS] = { [IM_OWNER_DISPUTES] = true, [IM_OWNER_IS_COPY] = true },
-    [IM_OWNER_IS_COPY] = { [IM_OWNER_OWNS] = true },
-    [IM_OWNER_DISPUTES] = { [IM_OWNER_OWNS] = true, [IM_OWNER_IS_COPY] = true },
+static const bool allowed_moves[IM_TENURE_ROLES][IM_TENURE_ROLES] = {
+    [IM_TENURE_WATCHES] = { [IM_TENURE_OWNS] = true, [IM_TENURE_IS_COPY] = true },
+    [IM_TENURE_OWNS] = { [IM_TENURE_DISPUTES] = true, [IM_TENURE_IS_COPY] = true },
+    [IM_TENURE_IS_COPY] = { [IM_TENURE_OWNS] = true },
+    [IM_TENURE_DISPUTES] = { [IM_TENURE_OWNS] = true, [IM_TENURE_IS_COPY] = true },
 };
 
-static void claim_move(struct im_owner *r, enum im_owner_role to)
+static void claim_move(struct im_tenure *r, enum im_tenure_role to)
 {
     WK_ASSERT(r->role == to || allowed_moves[r->role][to]);
     r->role = (uint8_t)to;
@@ -55,36 +55,36 @@ static uint64_t claim_new_id(const struct wk_claim_facts *f)
 }
 
 /* The record with which the decision begins. */
-static struct im_owner claim_record(const struct wk_claim_facts *f)
+static struct im_tenure claim_record(const struct wk_claim_facts *f)
 {
-    struct im_owner r = f->record;
+    struct im_tenure r = f->record;
     const bool is_first = !r.id;
-    const bool owned_elsewhere = f->is_moved && r.role == IM_OWNER_OWNS;
+    const bool owned_elsewhere = f->is_moved && r.role == IM_TENURE_OWNS;
 
     if (is_first) {
         const bool may_have_marked = f->is_upgraded || f->epoch;
 
         r.id = may_have_marked && !f->is_moved ? claim_id_of_epoch(f->epoch) : claim_new_id(f);
-        r.role = f->is_original ? IM_OWNER_OWNS : IM_OWNER_WATCHES;
+        r.role = f->is_original ? IM_TENURE_OWNS : IM_TENURE_WATCHES;
     } else if (r.epoch != f->epoch || owned_elsewhere) {
         r.former = r.id;
         r.id = claim_new_id(f);
-        r.role = IM_OWNER_WATCHES;
+        r.role = IM_TENURE_WATCHES;
         r.replaces = r.dismisses = 0;
     }
     const bool is_named = f->has_mark && f->mark.owner == r.id && !f->is_moved;
 
     if (is_named && (is_first || f->level < WK_LEVEL_9))
-        r.role = IM_OWNER_OWNS;
-    r.format = IM_OWNER_FORMAT;
+        r.role = IM_TENURE_OWNS;
+    r.format = IM_TENURE_FORMAT;
     r.epoch = f->epoch;
     return r;
 }
 
 /* Whether there are files that a place must have in order to be the cluster's. */
-static bool claim_expects_files(const struct wk_claim_facts *f, const struct im_owner *r)
+static bool claim_expects_files(const struct wk_claim_facts *f, const struct im_tenure *r)
 {
-    if (r->role == IM_OWNER_OWNS)
+    if (r->role == IM_TENURE_OWNS)
         return r->is_marked;
     return f->has_records && (r->is_marked || (f->epoch && !f->is_bucket));
 }
@@ -94,25 +94,25 @@ bool wk_claim_may_create(const struct wk_claim_facts *f)
     struct wk_claim_facts without_place = *f;
 
     without_place.has_mark = false;
-    const struct im_owner r = claim_record(&without_place);
+    const struct im_tenure r = claim_record(&without_place);
 
     return !claim_expects_files(f, &r);
 }
 
 bool wk_claim_is_named(const struct wk_claim_facts *f)
 {
-    const struct im_owner r = claim_record(f);
+    const struct im_tenure r = claim_record(f);
 
-    return r.role == IM_OWNER_OWNS && (f->mark.owner == r.id || f->mark.beat == r.replaces);
+    return r.role == IM_TENURE_OWNS && (f->mark.owner == r.id || f->mark.beat == r.replaces);
 }
 
 /* The note of a restore is for the cluster that it has made, and not for an empty one. */
-static enum wk_filled claim_filled(const struct wk_claim_facts *f, const struct im_owner *r)
+static enum wk_filled claim_filled(const struct wk_claim_facts *f, const struct im_tenure *r)
 {
-    return f->epoch && r->role == IM_OWNER_WATCHES ? f->filled : WK_FILLED_NOT;
+    return f->epoch && r->role == IM_TENURE_WATCHES ? f->filled : WK_FILLED_NOT;
 }
 
-static bool claim_is_elsewhere(const struct wk_claim_facts *f, const struct im_owner *r)
+static bool claim_is_elsewhere(const struct wk_claim_facts *f, const struct im_tenure *r)
 {
     if (!claim_expects_files(f, r) || claim_filled(f, r))
         return false;
@@ -122,19 +122,19 @@ static bool claim_is_elsewhere(const struct wk_claim_facts *f, const struct im_o
 }
 
 /* Whether no other cluster can have files in the place. */
-static bool claim_is_free(const struct wk_claim_facts *f, const struct im_owner *r)
+static bool claim_is_free(const struct wk_claim_facts *f, const struct im_tenure *r)
 {
     if (f->has_mark) {
         /* The mark's cluster had no file there, and would have renewed the mark at a start. */
         if (claim_filled(f, r) == WK_FILLED_VACANT && f->mark.level >= WK_LEVEL_9)
             return true;
         /* These nodes made the folder as an empty cluster, and a restore has filled it since. */
-        return r->role != IM_OWNER_OWNS && f->mark.owner == f->held_id &&
+        return r->role != IM_TENURE_OWNS && f->mark.owner == f->held_id &&
                f->mark.place != r->place && (!f->is_empty || !f->has_records);
     }
     if (f->is_new)
         return true;
-    if (r->role != IM_OWNER_WATCHES || claim_is_elsewhere(f, r))
+    if (r->role != IM_TENURE_WATCHES || claim_is_elsewhere(f, r))
         return false;
     /* Clients fill a bucket without the node, so its first files may come before its mark. */
     return f->is_empty || (f->is_bucket && !f->epoch && f->has_records);
@@ -142,18 +142,18 @@ static bool claim_is_free(const struct wk_claim_facts *f, const struct im_owner 
 
 /* ---- decisions ------------------------------------------------------------------------------- */
 
-#define NO_MARK UINT64_MAX /* for im_owner.replaces */
+#define NO_MARK UINT64_MAX /* for im_tenure.replaces */
 
-static void claim_take(const struct wk_claim_facts *f, struct im_owner *r)
+static void claim_take(const struct wk_claim_facts *f, struct im_tenure *r)
 {
-    claim_move(r, IM_OWNER_OWNS);
+    claim_move(r, IM_TENURE_OWNS);
     r->replaces = f->has_mark ? f->mark.beat : NO_MARK;
     if (f->has_mark && f->mark.place != WK_MARK_DAMAGED)
         r->place = f->mark.place;
 }
 
 /* The place gets the id that the cluster's backups have, so a further restore recognises it. */
-static void claim_take_free(const struct wk_claim_facts *f, struct im_owner *r)
+static void claim_take_free(const struct wk_claim_facts *f, struct im_tenure *r)
 {
     const uint64_t place = r->place;
 
@@ -164,12 +164,12 @@ static void claim_take_free(const struct wk_claim_facts *f, struct im_owner *r)
 
 /* The other side of a dispute learns from the mark that it has lost.  Outside a dispute, a cluster
  * that still runs is not dismissed, because the operator may have taken it for dead. */
-static void claim_choose(const struct wk_claim_facts *f, struct im_owner *r)
+static void claim_choose(const struct wk_claim_facts *f, struct im_tenure *r)
 {
     r->dismisses = 0;
-    if (f->has_mark && r->role == IM_OWNER_DISPUTES)
+    if (f->has_mark && r->role == IM_TENURE_DISPUTES)
         r->dismisses = f->mark.owner;
-    else if (f->has_mark && r->role == IM_OWNER_OWNS)
+    else if (f->has_mark && r->role == IM_TENURE_OWNS)
         r->dismisses = f->mark.rival;
     r->id = claim_new_id(f);
     claim_take(f, r);
@@ -196,7 +196,7 @@ static void claim_as_rival(const struct wk_claim_facts *f, struct wk_claim *c)
 
 static void claim_as_owner(const struct wk_claim_facts *f, struct wk_claim *c)
 {
-    struct im_owner *r = &c->record;
+    struct im_tenure *r = &c->record;
     const struct wk_mark *m = &f->mark;
     const bool is_replaced = f->has_mark && m->beat == r->replaces;
 
@@ -214,7 +214,7 @@ static void claim_as_owner(const struct wk_claim_facts *f, struct wk_claim *c)
         return;
     }
     if (m->owner != r->id || m->renewals > r->renewals) {
-        claim_move(r, IM_OWNER_DISPUTES);
+        claim_move(r, IM_TENURE_DISPUTES);
         r->id = claim_new_id(f);
         r->replaces = 0;
         claim_as_rival(f, c);
@@ -232,7 +232,7 @@ static void claim_as_owner(const struct wk_claim_facts *f, struct wk_claim *c)
 
 static void claim_as_watcher(const struct wk_claim_facts *f, struct wk_claim *c)
 {
-    struct im_owner *r = &c->record;
+    struct im_tenure *r = &c->record;
     const struct wk_mark *m = &f->mark;
 
     c->state = WK_CLAIM_UNPROVEN;
@@ -243,7 +243,7 @@ static void claim_as_watcher(const struct wk_claim_facts *f, struct wk_claim *c)
 
     r->place = m->place;
     if (f->was_renewed && !is_own_renewal) {
-        claim_move(r, IM_OWNER_IS_COPY);
+        claim_move(r, IM_TENURE_IS_COPY);
         c->state = WK_CLAIM_COPY;
     } else if (f->level < WK_LEVEL_9 || m->level < WK_LEVEL_9 || m->rival) {
         c->state = WK_CLAIM_UNPROVEN;
@@ -258,7 +258,7 @@ static void claim_as_watcher(const struct wk_claim_facts *f, struct wk_claim *c)
 struct wk_claim wk_claim_decide(const struct wk_claim_facts *f)
 {
     struct wk_claim c = { .record = claim_record(f), .mark = { .lease_s = WK_CLAIM_LEASE_S } };
-    struct im_owner *r = &c.record;
+    struct im_tenure *r = &c.record;
 
     if (f->is_rehearsal)
         return (struct wk_claim){ .state = WK_CLAIM_REHEARSAL, .record = f->record };
@@ -272,15 +272,15 @@ struct wk_claim wk_claim_decide(const struct wk_claim_facts *f)
         c.state = WK_CLAIM_ELSEWHERE;
         return c;
     } else if (f->has_mark && f->mark.dismissed == r->id && f->mark.owner != r->id) {
-        claim_move(r, IM_OWNER_IS_COPY);
+        claim_move(r, IM_TENURE_IS_COPY);
     }
     switch (r->role) {
-    case IM_OWNER_WATCHES: claim_as_watcher(f, &c); break;
-    case IM_OWNER_OWNS: claim_as_owner(f, &c); break;
-    case IM_OWNER_DISPUTES: claim_as_rival(f, &c); break;
+    case IM_TENURE_WATCHES: claim_as_watcher(f, &c); break;
+    case IM_TENURE_OWNS: claim_as_owner(f, &c); break;
+    case IM_TENURE_DISPUTES: claim_as_rival(f, &c); break;
     default: c.state = WK_CLAIM_COPY;
     }
-    WK_ASSERT(c.state != WK_CLAIM_OWNER || r->role == IM_OWNER_OWNS);
-    WK_ASSERT(!c.writes_mark || r->role == IM_OWNER_OWNS || r->role == IM_OWNER_DISPUTES);
+    WK_ASSERT(c.state != WK_CLAIM_OWNER || r->role == IM_TENURE_OWNS);
+    WK_ASSERT(!c.writes_mark || r->role == IM_TENURE_OWNS || r->role == IM_TENURE_DISPUTES);
     return c;
 }

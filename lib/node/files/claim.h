@@ -2,7 +2,7 @@
 #ifndef WK_NODE_FILES_CLAIM_H
 #define WK_NODE_FILES_CLAIM_H
 #include "backup/mark.h"
-#include "im/owner.h"
+#include "im/tenure.h"
 
 enum wk_claim_state {
     WK_CLAIM_UNKNOWN,
@@ -17,7 +17,7 @@ enum wk_claim_state {
 
 /* What a node knows at one moment. */
 struct wk_claim_facts {
-    struct im_owner record; /* Its id is 0 if there is none. */
+    struct im_tenure record; /* Its id is 0 if there is none. */
     uint64_t epoch;         /* of the last restore or recovery, or 0 */
     uint32_t level;
     bool is_rehearsal;
@@ -43,7 +43,7 @@ struct wk_claim_facts {
 /* The record is stored first, and the mark is written only if that succeeds. */
 struct wk_claim {
     enum wk_claim_state state;
-    struct im_owner record;
+    struct im_tenure record;
     bool writes_mark;
     struct wk_mark mark;
 };

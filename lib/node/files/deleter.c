@@ -12,12 +12,12 @@
 #include <stdio.h>
 
 #include "base/hold.h"
-#include "im/channel/file_records.h"
+#include "im/files/file_records.h"
 #include "node/files/dir.h"
 #include "node/files/objects.h"
 #include "node/files/owner.h"
 #include "node/files/peers.h"
-#include "node/retention.h"
+#include "node/removal/retention.h"
 
 #define RETRY_MS 3000
 #define RESCAN_MS 60000 /* A restore can replace the queues without a change of their count. */

@@ -17,7 +17,7 @@
 #include "base/folder.h"
 #include "base/level.h"
 #include "im/changes.h"
-#include "im/channel/file_records.h"
+#include "im/files/file_records.h"
 #include "im/restored.h"
 #include "node/files/dir.h"
 #include "node/files/owner_state.h"
@@ -38,7 +38,7 @@ static void owner_note_home(struct wk_file_owner *o)
     char text[24];
 
     (void)snprintf(text, sizeof(text), "%" PRIu64 "\n", o->inode);
-    (void)wk_folder_put(o->node->data_dir, IM_OWNER_HOME, wk_str(text));
+    (void)wk_folder_put(o->node->data_dir, IM_TENURE_HOME, wk_str(text));
     o->is_moved = false;
 }
 
@@ -49,7 +49,7 @@ static void owner_find_home(struct wk_file_owner *o)
     struct stat st;
 
     o->inode = stat(o->node->data_dir, &st) == 0 ? st.st_ino : 0;
-    const bool is_noted = wk_folder_get(o->node->data_dir, IM_OWNER_HOME, &text);
+    const bool is_noted = wk_folder_get(o->node->data_dir, IM_TENURE_HOME, &text);
 
     if (!is_noted && errno == ENOENT) {
         owner_note_home(o);
@@ -67,16 +67,16 @@ static int owner_call(struct wk_file_owner *o, uint16_t op, struct wk_buf *in_ta
 {
     pthread_mutex_lock(&o->asking);
     if (!o->task.stop)
-        wk_task_send(&o->task, op, IM_OWNER_SLOT, in_take);
+        wk_task_send(&o->task, op, IM_TENURE_SLOT, in_take);
     pthread_mutex_unlock(&o->asking);
     wk_buf_fini(in_take);
     return wk_task_wait(&o->task, answer);
 }
 
-static int owner_decode(struct im_owner *out, wkim_slice row)
+static int owner_decode(struct im_tenure *out, wkim_slice row)
 {
-    *out = (struct im_owner){ .id = 0 };
-    if (row.n && (im_owner_decode(out, row) != WKIM_OK || out->role >= IM_OWNER_ROLES))
+    *out = (struct im_tenure){ .id = 0 };
+    if (row.n && (im_tenure_decode(out, row) != WKIM_OK || out->role >= IM_TENURE_ROLES))
         return WKIM_ECORRUPT;
     return WKIM_OK;
 }
@@ -96,7 +96,7 @@ static int owner_read_epoch(struct wk_file_owner *o, uint64_t *epoch)
 
     pthread_mutex_lock(&o->asking);
     if (!o->task.stop)
-        wk_task_note(&o->task, wk_api_send(n, IM_EPOCH_GET, IM_OWNER_SLOT, &in, WK_REPLY_JSON,
+        wk_task_note(&o->task, wk_api_send(n, IM_EPOCH_GET, IM_TENURE_SLOT, &in, WK_REPLY_JSON,
                                            owner_fill_epoch, WK_LIT(""), o->task.queue, 0));
     pthread_mutex_unlock(&o->asking);
     int rc = wk_task_wait(&o->task, &answer);
@@ -134,7 +134,7 @@ static int owner_read_record(struct wk_file_owner *o, struct wk_claim_facts *f)
         return rc;
     }
     wk_buf_u8(&in, o->place);
-    int rc = owner_call(o, IM_OWNER_GET, &in, &answer);
+    int rc = owner_call(o, IM_TENURE_GET, &in, &answer);
     struct wk_cursor c = wk_cursor(wk_buf_slice(&answer));
 
     f->epoch = wk_cursor_u64(&c);
@@ -147,15 +147,15 @@ static int owner_read_record(struct wk_file_owner *o, struct wk_claim_facts *f)
     return rc;
 }
 
-static bool owner_is_same(const struct im_owner *a, const struct im_owner *b)
+static bool owner_is_same(const struct im_tenure *a, const struct im_tenure *b)
 {
 #define SAME_FIELD(kind, name) a->name == b->name &&
-    return IM_OWNER_FIELDS(SAME_FIELD) true;
+    return IM_TENURE_FIELDS(SAME_FIELD) true;
 #undef SAME_FIELD
 }
 
 static int owner_store_record(struct wk_file_owner *o, const struct wk_claim_facts *f,
-                              const struct im_owner *record)
+                              const struct im_tenure *record)
 {
     struct wk_buf expected = WK_BUF_INIT, row = WK_BUF_INIT, in = WK_BUF_INIT;
 
@@ -164,15 +164,15 @@ static int owner_store_record(struct wk_file_owner *o, const struct wk_claim_fac
         return WKIM_OK;
     }
     if (f->record.id)
-        im_owner_encode(&expected, &f->record);
-    im_owner_encode(&row, record);
-    im_owner_swap_encode(&in, &(struct im_owner_swap){ .place = o->place,
+        im_tenure_encode(&expected, &f->record);
+    im_tenure_encode(&row, record);
+    im_tenure_swap_encode(&in, &(struct im_tenure_swap){ .place = o->place,
                                                        .expected = wk_buf_slice(&expected),
                                                        .row = wk_buf_slice(&row) });
     in.oom |= expected.oom || row.oom;
     wk_buf_fini(&expected);
     wk_buf_fini(&row);
-    return owner_call(o, IM_OWNER_SWAP, &in, NULL);
+    return owner_call(o, IM_TENURE_SWAP, &in, NULL);
 }
 
 static bool owner_has_records(struct wk_file_owner *o)
@@ -194,14 +194,14 @@ static void owner_describe_data(struct wk_file_owner *o, struct wk_claim_facts *
 {
     const uint64_t first_ms = o->node->first_start_ms;
 
-    f->is_bucket = o->place == IM_OWNER_OF_BUCKET;
+    f->is_bucket = o->place == IM_TENURE_OF_BUCKET;
     f->is_upgraded = first_ms || o->was_below_level;
     f->is_original = f->is_upgraded && !o->is_moved && (!f->epoch || f->epoch < first_ms);
     f->is_moved = o->is_moved;
     f->held_id = o->held_id;
     f->renews_now = !o->has_renewed;
     const bool is_settled =
-        f->record.role == IM_OWNER_OWNS && f->record.epoch == f->epoch && !f->is_moved;
+        f->record.role == IM_TENURE_OWNS && f->record.epoch == f->epoch && !f->is_moved;
 
     f->has_records = is_settled || (!f->epoch && o->has_signed) || owner_has_records(o);
 }
@@ -245,7 +245,7 @@ static int owner_write_mark(struct wk_file_owner *o, const struct wk_mark *mark,
     int rc = WKIM_ENOMEM;
 
     wk_mark_format(&text, mark);
-    if (!text.oom && o->place == IM_OWNER_OF_BUCKET) {
+    if (!text.oom && o->place == IM_TENURE_OF_BUCKET) {
         rc = wk_objects_replace(&o->bucket, WK_MARK_NAME, wk_buf_slice(&text), err);
     } else if (!text.oom) {
         const int error =
@@ -355,7 +355,7 @@ static int owner_act(struct wk_file_owner *o, const struct wk_claim_facts *f, st
 {
     const struct wk_claim c = wk_claim_decide(f);
     const bool changes = !owner_is_same(&c.record, &f->record);
-    const bool owns = c.record.role == IM_OWNER_OWNS;
+    const bool owns = c.record.role == IM_TENURE_OWNS;
     const int rc = changes ? owner_store_record(o, f, &c.record) : WKIM_OK;
 
     /* An owner whose log is full cannot renew the mark, but must go on deleting. */
@@ -474,7 +474,7 @@ static uint64_t owner_look(struct wk_file_owner *o)
     if (!wk_file_ownership(o->node).is_decided || rc == WKIM_ECONFLICT ||
         im_is_restoring(o->node->im))
         return STARTING_MS;
-    if (o->place == IM_OWNER_OF_BUCKET && is_settled && rc == WKIM_OK)
+    if (o->place == IM_TENURE_OF_BUCKET && is_settled && rc == WKIM_OK)
         return period_ms;
     return period_ms < LOOK_MS ? period_ms : LOOK_MS;
 }
@@ -509,11 +509,11 @@ static void *owner_run(void *arg)
 static int owner_read_stored(const struct wk_file_owner *o, struct wk_claim_facts *f)
 {
     struct wk_buf row = WK_BUF_INIT;
-    int rc = im_feed_epoch_get(o->node->store, IM_OWNER_SLOT, &f->epoch);
+    int rc = im_feed_epoch_get(o->node->store, IM_TENURE_SLOT, &f->epoch);
 
     f->level = atomic_load(&o->node->level);
     if (rc == WKIM_OK)
-        rc = im_owner_stored(o->node->store, o->place, &row);
+        rc = im_tenure_stored(o->node->store, o->place, &row);
     if (rc == WKIM_OK)
         rc = owner_decode(&f->record, wk_buf_slice(&row));
     wk_buf_fini(&row);
@@ -522,7 +522,7 @@ static int owner_read_stored(const struct wk_file_owner *o, struct wk_claim_fact
 
 int wk_file_owner_is_another(wkim_node *n, wkim_error *err)
 {
-    struct wk_file_owner o = { .node = n, .place = IM_OWNER_OF_FOLDER };
+    struct wk_file_owner o = { .node = n, .place = IM_TENURE_OF_FOLDER };
     struct wk_claim_facts f = {};
     int rc = owner_read_mark(&o, &f, err);
 
@@ -560,7 +560,7 @@ int wk_file_owner_new(wkim_node *n, wkim_error *err)
     if (!o)
         return wk_fail(err, WKIM_ENOMEM, "files: out of memory");
     o->node = n;
-    o->place = has_bucket ? IM_OWNER_OF_BUCKET : IM_OWNER_OF_FOLDER;
+    o->place = has_bucket ? IM_TENURE_OF_BUCKET : IM_TENURE_OF_FOLDER;
     o->shown.is_bucket = has_bucket;
     o->bucket.task = &o->task;
     pthread_mutex_init(&o->asking, NULL);

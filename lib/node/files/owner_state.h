@@ -6,13 +6,13 @@
 
 struct wk_file_owner {
     wkim_node *node;
-    uint8_t place; /* enum im_owner_place */
+    uint8_t place; /* enum im_tenure_place */
     struct wk_task task;
     pthread_mutex_t asking; /* The thread holds it while it calls the node. */
     _Atomic bool has_signed;
     /* These belong to the thread. */
     struct wk_objects bucket;
-    struct im_owner unstored; /* the record below level 9 */
+    struct im_tenure unstored; /* the record below level 9 */
     uint64_t inode, started_ms, held_id;
     bool is_moved, was_below_level, has_renewed;
     struct {

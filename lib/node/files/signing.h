@@ -3,7 +3,7 @@
 #define WK_NODE_FILES_SIGNING_H
 #include "crypto/sigv4.h"
 #include "node/files/dir.h"
-#include "node/s3_keys.h"
+#include "node/files/s3_keys.h"
 
 /* Pass &s3 and &url to a function of crypto/sigv4.h. */
 struct wk_file_signing {

@@ -9,9 +9,9 @@
 #include "node/health/health.h"
 
 #include "base/json.h"
-#include "node/ready.h"
-#include "node/relay.h"
-#include "node/replication.h"
+#include "node/health/ready.h"
+#include "node/peers/relay.h"
+#include "node/peers/replication.h"
 #include "node/reply.h"
 
 #define ANSWER_MS 3000 /* as long as a service waits for the reports */

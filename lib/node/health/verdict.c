@@ -7,11 +7,11 @@
 #include "base/level.h"
 #include "cluster/stopping.h"
 #include "control/recovery.h"
-#include "node/contact.h"
+#include "node/peers/contact.h"
 #include "node/links.h"
 #include "node/node.h"
-#include "node/refusals.h"
-#include "node/replication.h"
+#include "node/recovery/refusals.h"
+#include "node/peers/replication.h"
 
 #define SILENT_MS 4000 /* by then the controller counts a node without a link as silent */
 

@@ -3,7 +3,7 @@
 
 #include "base/json.h"
 #include "node/files/check.h"
-#include "node/replication.h"
+#include "node/peers/replication.h"
 #include "node/reply.h"
 
 json_t *wk_report_verification(wkim_node *n)

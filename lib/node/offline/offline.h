@@ -5,7 +5,7 @@
 #include <sys/types.h>
 #include "base/limits.h"
 #include "node/node.h"
-#include "node/scratch.h"
+#include "node/directory/scratch.h"
 
 struct wkim_store {
     wkim_store_info info;

@@ -17,7 +17,7 @@
 #include "crypto/crypto.h"
 #include "members/members.h"
 #include "node/node.h"
-#include "node/plain.h"
+#include "node/settings/plain.h"
 
 /* The settings are the keys, then the switches of compat, and last its preset wukongim2. */
 enum { FIRST_SWITCH = WK_CONFIG_KEYS, PRESET = FIRST_SWITCH + WK_COMPAT_SWITCHES, SETTINGS };

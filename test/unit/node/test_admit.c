@@ -1,6 +1,6 @@
 /* Logins and SENDs that are offered to the embedding program. */
 #include "node_test.h"
-#include "node/stages.h"
+#include "node/send/stages.h"
 #include "oom.h"
 #include <pthread.h>
 #include <unistd.h>

@@ -1,6 +1,7 @@
-/* Calls that carry a token (node/checks.h): only the check itself marks a reply as passed. */
+/* Calls that carry a token (node/service/checks.h): only the check itself marks a reply as
+ * passed. */
 #include "node_test.h"
-#include "node/checks.h"
+#include "node/service/checks.h"
 
 static struct test_node t;
 

@@ -4,7 +4,7 @@
 
 #include <unistd.h>
 
-#include "im/channel/file_links.h"
+#include "im/files/file_links.h"
 #include "node/node.h"
 
 #define ROOM text("room"), WKIM_CHANNEL_GROUP

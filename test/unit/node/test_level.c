@@ -3,7 +3,7 @@
 #include <sys/stat.h>
 #include <unistd.h>
 #include "base/folder.h"
-#include "node/level.h"
+#include "node/peers/level.h"
 #include "store/level.h"
 
 static struct test_node t;

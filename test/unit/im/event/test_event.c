@@ -472,7 +472,7 @@ static void an_old_message_is_searched_for_on_a_reader(void **state)
             assert_int_equal(cl_take(&c, &calls[i]).reason, OK);
     }
     assert_int_equal(cl_login(&c, &bob, "bob", "d", 0, ""), OK);
-    assert_int_equal(im_owner_of_events(im_slot_of(wk_cluster_slot(c.cluster, cl_slot(&c, "g"))),
+    assert_int_equal(im_parent_of_events(im_slot_of(wk_cluster_slot(c.cluster, cl_slot(&c, "g"))),
                                         &(struct im_event_target){ key, WK_LIT("m1"), { 0 }, 0 },
                                         true, &row, &(struct wk_record){ 0 }),
                      WKIM_EAGAIN);

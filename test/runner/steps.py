@@ -1,7 +1,7 @@
 """Runs the make targets that test/suites.txt assigns to a run, and prints the time of each.
 
-KEEP_GOING=1 goes on after a failed step. STEP_JOBS (4 in CI, otherwise 2) limits the steps that run at a time,
-besides one idle step. The output of a running step is in build/logs. A step fails after STEP_SECONDS (one hour, or four
+KEEP_GOING=1 goes on after a failed step. Steps start while those that run need fewer cores than the machine has,
+or than STEP_CORES. The output of a running step is in build/logs. A step fails after STEP_SECONDS (one hour, or four
 in a weekly or release run). A release run leaves out the steps that have passed on this commit, unless AGAIN=1.
 
 A failed run ends with each failed test, its seed and the command that runs it again. Nothing is retried.
@@ -93,9 +93,9 @@ def end_overdue(pid: int, log: Path, seconds: int) -> None:
 
 
 class Run:
-    def __init__(self, steps: list[Step], limit: int, seconds: int, commit: str) -> None:
+    def __init__(self, steps: list[Step], cores: int, seconds: int, commit: str) -> None:
         """With a commit, it records the steps that pass."""
-        self.steps, self.limit, self.seconds, self.commit = steps, limit, seconds, commit
+        self.steps, self.cores, self.seconds, self.commit = steps, cores, seconds, commit
         self.running: dict[int, Job] = {}
         self.ended: dict[Step, Counts] = {}
         self.summary: dict[Step, str] = {}
@@ -122,7 +122,8 @@ class Run:
             return all(other.mode == "idle" for other in above)
         if step.mode != "own" and any(other.mode == step.mode for other in running):
             return False
-        return step.mode == "idle" or sum(other.mode != "idle" for other in running) < self.limit
+        # The host steps follow each other, so a pause between two of them would lengthen the whole run.
+        return step.mode != "own" or sum(other.cores for other in running if other.mode != "idle") < self.cores
 
     def start(self, step: Step) -> None:
         log = Path("build/logs", file_name(step) + ".log")
@@ -204,7 +205,7 @@ def main() -> int:
     arguments = parser.parse_intermixed_args()
     try:
         steps = [step for step in table.read(Path()) if step.run == arguments.run]
-        limit = positive_setting("STEP_JOBS", 4 if arguments.run == "ci" else 2)
+        cores = positive_setting("STEP_CORES", len(os.sched_getaffinity(0)))
         seconds = positive_setting("STEP_SECONDS", 4 * 3600 if arguments.run in ("weekly", "release") else 3600)
     except ValueError as error:
         parser.error(str(error))
@@ -218,7 +219,7 @@ def main() -> int:
         steps = [replace(step, mode="alone") for step in steps if step.target in arguments.target]
     if not steps:
         parser.error(f"{table.TABLE} has no step for {arguments.run}")
-    run = Run(steps, limit, seconds, clean_commit() if arguments.run == "release" else "")
+    run = Run(steps, cores, seconds, clean_commit() if arguments.run == "release" else "")
     if os.environ.get("AGAIN") != "1":
         run.resume()
     return run.complete(os.environ.get("KEEP_GOING") == "1")

@@ -1,11 +1,12 @@
 """Reads test/suites.txt and finds the suites that it leaves out."""
+import math
 import re
 from dataclasses import dataclass
 from pathlib import Path
 
 TABLE = "test/suites.txt"
 RUNS = ("check", "ci", "weekly", "release", "manual")
-MODES = ("host", "own", "busy", "idle", "alone")
+MODES = ("host", "own", "idle", "alone")
 DATA_FOLDERS = {"vectors", "__pycache__"}
 
 
@@ -13,6 +14,7 @@ DATA_FOLDERS = {"vectors", "__pycache__"}
 class Step:
     run: str
     mode: str
+    cores: float  # infinite if it needs the whole machine
     after: tuple[str, ...]
     target: str
     arguments: tuple[str, ...]
@@ -33,10 +35,11 @@ def read(root: Path) -> list[Step]:
         words = line.partition("#")[0].split()
         if not words:
             continue
-        if len(words) < 4 or words[0] not in RUNS or words[1] not in MODES:
-            raise ValueError(f"{TABLE}:{number}: expected {'|'.join(RUNS)} {'|'.join(MODES)} AFTER TARGET")
+        mode = len(words) > 3 and re.fullmatch(rf"({'|'.join(MODES)})(?::(\d+(?:\.\d+)?))?", words[1])
+        if not mode or words[0] not in RUNS:
+            raise ValueError(f"{TABLE}:{number}: expected {'|'.join(RUNS)} {'|'.join(MODES)}[:CORES] AFTER TARGET")
         after = () if words[2] == "-" else tuple(words[2].split(","))
-        step = Step(words[0], words[1], after, words[3], tuple(words[4:]))
+        step = Step(words[0], mode[1], float(mode[2] or math.inf), after, words[3], tuple(words[4:]))
         for target in after:
             if not any((s.run, s.target) == (step.run, target) for s in steps):
                 raise ValueError(f"{TABLE}:{number}: {target} is not an earlier step of {step.run}")

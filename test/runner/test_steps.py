@@ -110,15 +110,20 @@ class Steps(unittest.TestCase):
 
     def test_steps_that_may_overlap_do(self):
         os.mkfifo(self.root / "meet")
-        for one, other in (("host", "own"), ("own", "own"), ("busy", "host"), ("idle", "alone")):
-            self.assertEqual(self.run_rows([f"{one} - reader", f"{other} - writer"]), (0, "2 passed, 0 failed"))
+        for one, other in (("host:1", "own:1"), ("own:1.9", "own:2"), ("own:2", "host"), ("idle", "alone")):
+            self.assertEqual(self.run_rows([f"{one} - reader", f"{other} - writer"], STEP_CORES="2"), (0, "2 passed, 0 failed"))
+
+    def test_a_larger_machine_runs_more_steps(self):
+        os.mkfifo(self.root / "meet")
+        self.assertEqual(self.run_rows(["own:2 - reader", "own:2 - writer"], STEP_CORES="4"), (0, "2 passed, 0 failed"))
+        self.assertIn("[:CORES]", self.run_rows(["own:many - good"])[1])
 
     def test_the_others_wait(self):
-        for one, other in (("host", "host -"), ("alone", "idle -"), ("own", "alone -"), ("idle", "own first"),
-                           ("busy", "busy -")):
-            self.assertEqual(self.run_rows([f"{one} - first", f"{other} second"]), (0, "2 passed, 0 failed"))
+        for one, other in (("host:0.1", "host:0.1 -"), ("alone", "idle -"), ("own:0.1", "alone -"), ("idle", "own first"),
+                           ("own:2", "own:0.1 -"), ("own", "own:0.1 -")):
+            self.assertEqual(self.run_rows([f"{one} - first", f"{other} second"], STEP_CORES="2"), (0, "2 passed, 0 failed"))
             (self.root / "ready").unlink()
-        self.assertEqual(self.run_rows(["own - good", "own - first", "own good,first second"]), (0, "4 passed, 0 failed"))
+        self.assertEqual(self.run_rows(["own:0 - good", "own:0 - first", "own good,first second"]), (0, "4 passed, 0 failed"))
 
     def test_a_release_run_goes_on_after_what_has_passed_on_this_commit(self):
         def commit():

@@ -3,6 +3,7 @@
 #include "base/clock.h"
 #include "base/disk.h"
 #include "cluster/internal.h"
+#include "store/expect.h"
 
 #define STEP_BYTES (UINT64_C(64) << 10) /* less of the log is not worth counting */
 #define DECAY_US 500000
@@ -34,6 +35,7 @@ static void space_judge(struct wk_cluster *c, struct wk_space_usage *u)
     const uint64_t table = most / 4 > u->total / 64 ? u->total / 64 : UINT64_MAX;
     u->flush_budget = table < u->log_budget ? table : u->log_budget;
     c->space.free_bytes = u->free;
+    wk_store_expect(c->opt.store, u->reserve ? flush + 2 * c->space.incoming : 0);
     c->space.incoming_max = u->reserve ? space_above(u->free, floor * 3 / 4 + pending) / 2 + 1 : 0;
     if (worse || u->free >= resume)
         c->space.level = level;
@@ -87,13 +89,16 @@ bool wk_space_takes(struct wk_cluster *c, uint64_t bytes)
 {
     const uint64_t most = c->space.incoming_max;
 
-    if (most && bytes > most && c->space.level) /* or it would wait without anyone knowing */
-        c->space.drops += atomic_exchange(&c->space.level, WK_SPACE_EXHAUSTED) == WK_SPACE_SCARCE;
+    if (most && bytes > most) /* or it would wait without anyone knowing */
+        c->space.drops +=
+            atomic_exchange(&c->space.level, WK_SPACE_EXHAUSTED) != WK_SPACE_EXHAUSTED;
     if (c->space.level == WK_SPACE_EXHAUSTED)
         return false;
+    /* Until the next measurement, the ballast, snapshots and compactions count on the same free
+     * space.  So appends take only half of it. */
     uint64_t before = c->space.incoming;
     do {
-        if (most && before >= STEP_BYTES && before + bytes > most)
+        if (most && before >= STEP_BYTES && before + bytes > most / 2)
             return false;
     } while (!atomic_compare_exchange_weak(&c->space.incoming, &before, before + bytes));
     return true;

@@ -12,6 +12,7 @@
 #include "base/thread.h"
 #include "base/worker.h"
 #include "store/inventory.h"
+#include "store/expect.h"
 #include "store/rocks_compactor.h"
 #include "store/rocks_convert.h"
 #include "store/rocks_heal.h"
@@ -585,6 +586,12 @@ static bool rocks_stalled(void *self)
 uint64_t wk_store_unwritten(const struct wk_store *s)
 {
     return s->compactor ? wk_compactor_get_stats(s->compactor).unwritten_bytes : 0;
+}
+
+void wk_store_expect(struct wk_store *s, uint64_t bytes)
+{
+    if (s->compactor)
+        wk_compactor_expect(s->compactor, bytes);
 }
 
 static void rocks_stats(void *self, struct wk_store_stats *out)

@@ -152,7 +152,7 @@ struct wk_compactor {
     explicit wk_compactor(const wk_compactor_options &o) : opt(o) {}
 
     const wk_compactor_options opt;
-    std::atomic<uint64_t> debt_bytes{ 0 };
+    std::atomic<uint64_t> debt_bytes{ 0 }, expected_bytes{ 0 };
     std::atomic<bool> busy{ false }, behind{ false };
 
     std::mutex lock; // for this group
@@ -233,7 +233,8 @@ Limits wk_compactor::limits(const Family &f, const Disk &disk) const
                                TABLE_BYTES_MIN, TABLE_BYTES_MAX);
     l.room_bytes = snapshots ? disk.spare() - std::min(disk.spare(), disk.reserve)
                              : disk.free - std::min(disk.free / 16, opt.memtable_bytes);
-    l.room_bytes -= std::min(l.room_bytes, disk.flushing + disk.unflushed);
+    const uint64_t coming = std::max(disk.flushing + disk.unflushed, expected_bytes.load());
+    l.room_bytes -= std::min(l.room_bytes, coming);
     l.job_bytes = std::clamp(disk.spare() / 3, 2 * l.table_bytes,
                              16 * std::max(l.table_bytes, opt.memtable_bytes));
     l.job_bytes = std::min(l.job_bytes, l.room_bytes * 3 / 4);
@@ -597,6 +598,11 @@ char *wk_compactor_rewrite(wk_compactor *c, uint64_t table, const wk_gaps *gaps,
     c->wanted_rewrite = nullptr;
     const Status s = r.result.value_or(Status::Incomplete("cancelled"));
     return s.ok() ? nullptr : strdup(s.ToString().c_str());
+}
+
+void wk_compactor_expect(wk_compactor *c, uint64_t bytes)
+{
+    c->expected_bytes.store(bytes, std::memory_order_relaxed);
 }
 
 wk_compactor_stats wk_compactor_get_stats(wk_compactor *c)

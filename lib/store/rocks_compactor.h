@@ -44,6 +44,7 @@ void wk_compactor_stop(struct wk_compactor *c);
 void wk_compactor_free(struct wk_compactor *c);
 
 void wk_compactor_flushed(struct wk_compactor *c);
+void wk_compactor_expect(struct wk_compactor *c, uint64_t bytes); /* store/expect.h */
 /* Waits for the compaction that runs.  `space` must be false, or the next one follows. */
 void wk_compactor_await(struct wk_compactor *c);
 /* Blocks until no table holds a row that a flushed write has deleted or replaced.  `cancel` points

@@ -1,12 +1,10 @@
 /* The rows of the change feed and the content epoch. */
 #include "im/changes.h"
 #include "base/be64.h"
+#include "im/feed_rows.h"
 #include "im/internal.h"
 #include "store/txn.h"
 
-#define HEAD_KEY WK_LIT("h")
-#define EPOCH_KEY WK_LIT("e")
-#define IMPORTED_KEY WK_LIT("m")
 #define ROW_KEY_BYTES 16 /* about what the store adds to a row */
 
 bool im_record_is_searchable(const struct wk_record *r)
@@ -56,18 +54,12 @@ bool im_change_decode(struct im_change *out, wkim_slice in)
 int im_changes_head(struct wk_store *s, uint32_t slot, struct im_feed_head *out)
 {
     struct wk_buf row = WK_BUF_INIT;
-    int rc = wk_row_get(s, slot, IM_TABLE_FEED_STATE, HEAD_KEY, &row);
+    int rc = wk_row_get(s, slot, IM_TABLE_FEED_STATE, IM_FEED_HEAD_KEY, &row);
 
     *out = (struct im_feed_head){ 0 };
     if (rc == WKIM_OK) {
         struct wk_cursor c = wk_cursor(wk_buf_slice(&row));
-        out->on = wk_cursor_u8(&c);
-        out->floor = wk_cursor_u64(&c);
-        out->last = wk_cursor_u64(&c);
-        out->erased = wk_cursor_u64(&c);
-        out->bytes = wk_cursor_u64(&c);
-        out->generation = wk_cursor_u64(&c);
-        rc = c.bad ? WKIM_ECORRUPT : WKIM_OK;
+        rc = im_feed_head_take(out, &c) ? WKIM_OK : WKIM_ECORRUPT;
     }
     wk_buf_fini(&row);
     return rc == WKIM_ENOTFOUND ? WKIM_OK : rc;
@@ -95,6 +87,17 @@ static void changes_write(struct im_slot *is, struct wk_txn *txn, uint8_t table,
     wk_buf_fini(row_take);
 }
 
+bool im_feed_head_take(struct im_feed_head *out, struct wk_cursor *c)
+{
+    out->on = wk_cursor_u8(c);
+    out->floor = wk_cursor_u64(c);
+    out->last = wk_cursor_u64(c);
+    out->erased = wk_cursor_u64(c);
+    out->bytes = wk_cursor_u64(c);
+    out->generation = wk_cursor_u64(c);
+    return !c->bad;
+}
+
 void im_changes_save(struct im_slot *is, struct wk_txn *txn)
 {
     const struct im_feed_head *head = &is->changes.head;
@@ -106,7 +109,7 @@ void im_changes_save(struct im_slot *is, struct wk_txn *txn)
     wk_buf_u64(&row, head->erased);
     wk_buf_u64(&row, head->bytes);
     wk_buf_u64(&row, head->generation);
-    changes_write(is, txn, IM_TABLE_FEED_STATE, HEAD_KEY, &row);
+    changes_write(is, txn, IM_TABLE_FEED_STATE, IM_FEED_HEAD_KEY, &row);
     is->changes.dirty = false;
     is->changes.off = !head->on;
 }
@@ -180,16 +183,16 @@ static int changes_get_epoch(struct wk_store *s, uint32_t slot, wkim_slice key, 
 
 int im_feed_epoch_get(struct wk_store *s, uint32_t slot, uint64_t *epoch)
 {
-    return changes_get_epoch(s, slot, EPOCH_KEY, epoch);
+    return changes_get_epoch(s, slot, IM_FEED_EPOCH_KEY, epoch);
 }
 
 int im_epoch_get(struct wk_store *s, uint32_t slot, uint64_t *epoch)
 {
     uint64_t imported = 0;
-    int rc = changes_get_epoch(s, slot, EPOCH_KEY, epoch);
+    int rc = changes_get_epoch(s, slot, IM_FEED_EPOCH_KEY, epoch);
 
     if (rc == WKIM_OK)
-        rc = changes_get_epoch(s, slot, IMPORTED_KEY, &imported);
+        rc = changes_get_epoch(s, slot, IM_FEED_IMPORTED_KEY, &imported);
     *epoch = imported > *epoch ? imported : *epoch;
     return rc;
 }
@@ -198,14 +201,14 @@ void im_epoch_put_imported(struct wk_txn *txn, uint32_t slot, uint64_t epoch)
 {
     uint8_t value[8];
 
-    wk_row_put(txn, slot, IM_TABLE_FEED_STATE, IMPORTED_KEY, wk_put_be64(value, epoch));
+    wk_row_put(txn, slot, IM_TABLE_FEED_STATE, IM_FEED_IMPORTED_KEY, wk_put_be64(value, epoch));
 }
 
 void im_epoch_put(struct wk_txn *txn, uint32_t slot, uint64_t epoch)
 {
     uint8_t value[8];
 
-    wk_row_put(txn, slot, IM_TABLE_FEED_STATE, EPOCH_KEY, wk_put_be64(value, epoch));
+    wk_row_put(txn, slot, IM_TABLE_FEED_STATE, IM_FEED_EPOCH_KEY, wk_put_be64(value, epoch));
 }
 
 enum wk_call_result im_epoch_get_handle(struct im_slot *is, struct wk_call *c)

@@ -2,6 +2,7 @@
  * channel, rows. */
 #include "im/internal.h"
 #include "base/json_write.h"
+#include "im/stored_key.h"
 #include "proto/hints.h"
 
 uint32_t im_channel_slot(const struct wk_cluster *c, uint8_t type, wkim_slice stored_id)
@@ -132,15 +133,21 @@ void im_channel_key_encode(struct wk_buf *out, uint8_t type, wkim_slice id)
     wk_buf_str(out, id);
 }
 
+bool im_channel_key_fits(const struct wk_channel_key *key)
+{
+    wkim_channel_id id;
+
+    if (key->id.n <= WK_UID_BYTES_MAX) /* these fit whatever they say */
+        return true;
+    wkim_channel_id_read(&id, key->type, key->id);
+    return wk_channel_id_fits(&id);
+}
+
 void im_channel_key_decode(struct wk_cursor *c, struct wk_channel_key *out)
 {
     out->type = wk_cursor_u8(c);
     out->id = wk_cursor_str(c);
-    if (out->id.n > WK_UID_BYTES_MAX) { /* shorter ones fit whatever they say */
-        wkim_channel_id id;
-        wkim_channel_id_read(&id, out->type, out->id);
-        c->bad |= !wk_channel_id_fits(&id);
-    }
+    c->bad |= !im_channel_key_fits(out);
 }
 
 void im_row_a(struct wk_buf *out, wkim_slice s, uint64_t a, uint64_t b, uint64_t c)

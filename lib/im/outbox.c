@@ -10,6 +10,7 @@
  * so a target that has had a later effect leaves them out. */
 #include "im/outbox.h"
 #include "im/effect_requests.h"
+#include "im/queue_rows.h"
 #include "store/txn.h"
 
 #define RETRY_MS 500
@@ -83,11 +84,12 @@ void im_named_put(struct wk_buf *uids, const wkim_channel_id *id)
 
 static void outbox_encode(struct wk_buf *out, const struct im_effect_spec *e)
 {
-    wk_buf_u8(out, e->kind);
-    wk_buf_u8(out, e->bits);
-    im_channel_key_encode(out, e->key.type, e->key.id);
-    wk_buf_u64(out, e->read_seq);
-    wk_buf_u64(out, e->now_ms);
+    im_outbox_head_encode(out, &(struct im_outbox_head){ .kind = e->kind,
+                                                         .bits = e->bits,
+                                                         .type = e->key.type,
+                                                         .id = e->key.id,
+                                                         .read_seq = e->read_seq,
+                                                         .now_ms = e->now_ms });
 }
 
 void im_outbox_put(struct im_slot *is, struct wk_txn *txn, uint64_t id,
@@ -288,13 +290,13 @@ static int outbox_cut(struct cutter *c, wkim_slice body)
 {
     struct wk_cursor in = wk_cursor(body);
     struct run *r = c->run;
+    struct im_outbox_head h;
     int rc = WKIM_OK;
 
-    c->e.kind = wk_cursor_u8(&in);
-    c->e.bits = wk_cursor_u8(&in);
-    im_channel_key_decode(&in, &c->e.key);
-    c->e.read_seq = wk_cursor_u64(&in);
-    r->now_ms = c->e.now_ms = wk_cursor_u64(&in);
+    (void)im_outbox_head_take(&h, &in);
+    c->e = (struct im_effect_spec){ h.kind, h.bits, { h.type, h.id }, h.read_seq, h.now_ms };
+    in.bad |= !im_channel_key_fits(&c->e.key);
+    r->now_ms = h.now_ms;
     r->op = c->e.kind == IM_EFFECT_ENSURE    ? IM_CONV_ENSURE
             : c->e.kind == IM_EFFECT_RENEW   ? IM_CONV_ERASE
             : c->e.kind == IM_EFFECT_PUSH    ? IM_PUSH_REGISTER

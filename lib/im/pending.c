@@ -4,6 +4,7 @@
  * message itself is read back when the request is built, unless the leader still has a copy. */
 #include "im/internal.h"
 #include "base/be64.h"
+#include "im/queue_rows.h"
 
 /* Of a queue.  The first three events are older than the list of them. */
 static uint8_t pending_table(enum im_pending what)
@@ -46,17 +47,18 @@ void im_pending_tell(struct im_slot *is, enum im_pending what, enum wk_class cls
 int im_pending_message(struct im_slot *is, struct wk_txn *txn, uint64_t id,
                        const struct im_send_head *h, const struct wk_channel_key *key, uint64_t seq)
 {
+    const struct im_queued_message message = { .type = key->type, .id = key->id, .seq = seq };
     struct wk_buf b = WK_BUF_INIT;
 
-    im_channel_key_encode(&b, key->type, key->id);
-    wk_buf_u64(&b, seq);
+    im_queued_message_encode(&b, &message);
     if (h->bits & IM_SEND_NOTIFY && !b.oom)
         im_pending_put(is, txn, IM_PENDING_NOTIFY, id, wk_buf_slice(&b));
     if (h->push && !b.oom)
         im_pending_put(is, txn, IM_PENDING_PUSH, id, wk_buf_slice(&b));
     if (h->bits & IM_SEND_OFFLINE) {
-        wk_buf_u8(&b, h->bits & IM_SEND_LIST);
-        wk_buf_bytes(&b, h->uids.p, h->uids.n); /* nobody else remembers them */
+        const struct im_queued_receivers to = { .bits = h->bits & IM_SEND_LIST, .uids = h->uids };
+
+        im_queued_receivers_encode(&b, &to); /* nobody else remembers them */
         if (!b.oom)
             im_pending_put(is, txn, IM_PENDING_OFFLINE, id, wk_buf_slice(&b));
     }
@@ -114,8 +116,10 @@ static enum wk_class pending_class(const struct im *im, enum im_pending what, wk
     if (im_uid_classes(im) == 1)
         return WK_CLASS_USER;
     if (what == IM_PENDING_ONLINESTATUS) {
-        (void)wk_cursor_u64(&c);
-        return im_quota_of(im, pending_status_uid(wk_cursor_rest(&c)))->cls;
+        struct im_queued_text status;
+
+        (void)im_queued_text_take(&status, &c);
+        return im_quota_of(im, pending_status_uid(status.text))->cls;
     }
     if (!pending_is_message(what) && what != IM_PENDING_PUSH && what != IM_PENDING_UNREAD)
         return WK_CLASS_USER;
@@ -154,20 +158,21 @@ static int pending_add_message(struct wk_store *st, uint32_t slot, enum im_pendi
                                uint64_t id, wkim_slice value, struct wk_buf *out)
 {
     struct wk_cursor c = wk_cursor(value);
-    struct wk_channel_key key;
+    struct im_queued_message m;
+    struct im_queued_receivers to;
     struct wk_buf row = WK_BUF_INIT, send = WK_BUF_INIT;
     struct im_send_head h = {.bits = 0};
     struct wk_record r;
     int rc = WKIM_ENOTFOUND;
 
-    im_channel_key_decode(&c, &key);
-    uint64_t seq = wk_cursor_u64(&c);
-    if (what == IM_PENDING_OFFLINE) {
-        h.bits = wk_cursor_u8(&c) & IM_SEND_LIST;
-        h.uids = wk_cursor_rest(&c);
+    (void)im_queued_message_take(&m, &c);
+    const struct wk_channel_key key = { m.type, m.id };
+    if (what == IM_PENDING_OFFLINE && im_queued_receivers_take(&to, &c)) {
+        h.bits = to.bits & IM_SEND_LIST;
+        h.uids = to.uids;
     }
-    if (!c.bad)
-        rc = wk_message_get(st, slot, &key, seq, &row);
+    if (!c.bad && im_channel_key_fits(&key))
+        rc = wk_message_get(st, slot, &key, m.seq, &row);
     if (rc == WKIM_OK && what == IM_PENDING_OFFLINE &&
         wk_record_decode(&r, wk_buf_slice(&row)) == WKIM_OK)
         im_send_encode(&send, &h, &r);
@@ -222,15 +227,13 @@ struct look {
 static int pending_is_row_of(void *arg, wkim_slice row, wkim_slice value)
 {
     struct look *l = arg;
-    struct wk_cursor c = wk_cursor(value);
-    struct wk_channel_key key;
+    struct im_queued_message m;
     (void)row;
 
     if (l->left-- == 0)
         return 2;
-    im_channel_key_decode(&c, &key);
-    return key.type == l->key->type && wk_slice_eq(key.id, l->key->id) &&
-           wk_cursor_u64(&c) == l->seq;
+    return im_queued_message_decode(&m, value) == WKIM_OK && m.type == l->key->type &&
+           wk_slice_eq(m.id, l->key->id) && m.seq == l->seq;
 }
 
 int im_pending_find(struct im *im, enum im_pending what, uint32_t slot, uint64_t id, uint32_t looks,

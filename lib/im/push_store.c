@@ -272,6 +272,12 @@ int im_push_unregister_apply(struct im_slot *is, struct wk_txn *txn, const struc
 
 /* ---- in the digest's slot -------------------------------------------------------------------- */
 
+/* The kind `uid` refuses no stored row, because each owner has passed it in an effect. */
+bool im_push_owner_skip(struct wk_cursor *c)
+{
+    return owner_take(&(struct owner){ 0 }, c);
+}
+
 static int push_change_owner(struct im_push_store *r, const struct effect *e)
 {
     const struct owner asker = { .uid = e->uid, .registered_ms = e->registered_ms };

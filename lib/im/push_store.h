@@ -11,6 +11,8 @@ struct im_push_store {
     uint64_t now_ms;
 };
 int im_push_store_add(struct im_push_store *r, wkim_slice registration);
+/* Reads over a row of IM_TABLE_PUSH_OWNER.  Any thread */
+bool im_push_owner_skip(struct wk_cursor *c);
 /* Applies a part of IM_EFFECTS. */
 int im_push_store_effects(struct im_push_store *r, wkim_slice part);
 /* Writes the outbox row and sets the call's stage if there are effects.  Returns rc or an error. */

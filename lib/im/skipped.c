@@ -10,16 +10,21 @@ static wkim_slice skipped_key(struct wk_key *k, const struct wk_channel_key *key
     return wk_key_slice(k);
 }
 
+bool im_skips_take(struct im_skips *out, struct wk_cursor *c)
+{
+    out->total = wk_cursor_varint(c);
+    for (out->n = 0; out->n < IM_SKIPS_MAX && wk_cursor_left(c); out->n++) {
+        out->ranges[out->n].first = wk_cursor_varint(c);
+        out->ranges[out->n].last = wk_cursor_varint(c);
+    }
+    return !c->bad;
+}
+
 int im_skips_decode(struct im_skips *out, wkim_slice row)
 {
     struct wk_cursor c = wk_cursor(row);
 
-    out->total = wk_cursor_varint(&c);
-    for (out->n = 0; out->n < IM_SKIPS_MAX && wk_cursor_left(&c); out->n++) {
-        out->ranges[out->n].first = wk_cursor_varint(&c);
-        out->ranges[out->n].last = wk_cursor_varint(&c);
-    }
-    return c.bad ? WKIM_ECORRUPT : WKIM_OK;
+    return im_skips_take(out, &c) ? WKIM_OK : WKIM_ECORRUPT;
 }
 
 int im_skips_get(struct wk_slot *slot, const struct wk_channel_key *key, struct im_skips *out)

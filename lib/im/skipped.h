@@ -20,6 +20,7 @@ struct im_skips {
 
 /* Any thread.  Reads nothing in a slot without skips. */
 int im_skips_get(struct wk_slot *slot, const struct wk_channel_key *key, struct im_skips *out);
+bool im_skips_take(struct im_skips *out, struct wk_cursor *c);
 int im_skips_decode(struct im_skips *out, wkim_slice row);
 /* The range with seq, else the next one, or NULL. */
 const struct im_skip *im_skips_from(const struct im_skips *s, uint64_t seq);

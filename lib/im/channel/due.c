@@ -27,16 +27,15 @@ void im_due_state_encode(struct wk_buf *out, const struct im_due_state *s)
     wk_buf_u8(out, s->complete);
 }
 
-static void due_state_decode(struct im_due_state *s, wkim_slice value)
+bool im_due_state_take(struct im_due_state *s, struct wk_cursor *c)
 {
-    struct wk_cursor c = wk_cursor(value);
-
-    *s = (struct im_due_state){ .generation = wk_cursor_u64(&c) };
-    s->written_ms = wk_cursor_u64(&c);
-    s->limits.age_s = wk_cursor_u64(&c);
-    s->limits.messages = wk_cursor_u64(&c);
-    s->limits.bytes = wk_cursor_u64(&c);
-    s->complete = wk_cursor_u8(&c);
+    *s = (struct im_due_state){ .generation = wk_cursor_u64(c) };
+    s->written_ms = wk_cursor_u64(c);
+    s->limits.age_s = wk_cursor_u64(c);
+    s->limits.messages = wk_cursor_u64(c);
+    s->limits.bytes = wk_cursor_u64(c);
+    s->complete = wk_cursor_u8(c);
+    return !c->bad;
 }
 
 int im_due_state_get(struct wk_store *store, uint32_t slot, struct im_due_state *out)
@@ -45,8 +44,9 @@ int im_due_state_get(struct wk_store *store, uint32_t slot, struct im_due_state 
     struct wk_key k;
     const int rc =
         wk_row_get(store, slot, IM_TABLE_DUE, im_due_key(&k, IM_DUE_STATE, 0, NULL), &row);
+    struct wk_cursor c = wk_cursor(wk_buf_slice(&row));
 
-    due_state_decode(out, wk_buf_slice(&row));
+    (void)im_due_state_take(out, &c);
     wk_buf_fini(&row);
     return rc == WKIM_ENOTFOUND ? WKIM_OK : rc;
 }
@@ -130,7 +130,9 @@ int im_due_apply(struct im_slot *is, struct wk_txn *txn, const struct im_command
         else
             wk_row_delete(txn, wk_slot_id(is->slot), IM_TABLE_DUE, key);
         if (key.n == 1 && key.p[0] == IM_DUE_STATE) {
-            due_state_decode(&is->due.state, value);
+            struct wk_cursor state = wk_cursor(value);
+
+            (void)im_due_state_take(&is->due.state, &state);
             is->due.loaded = true;
         }
     }

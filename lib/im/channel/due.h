@@ -19,6 +19,7 @@ enum im_due_row { IM_DUE_STATE, IM_DUE_MARK, IM_DUE_QUEUE, IM_DUE_ENTRY };
 wkim_slice im_due_key(struct wk_key *k, enum im_due_row kind, uint64_t number,
                       const struct wk_channel_key *channel);
 void im_due_state_encode(struct wk_buf *out, const struct im_due_state *s);
+bool im_due_state_take(struct im_due_state *s, struct wk_cursor *c); /* Any thread */
 /* All zero if there is no index.  Any thread */
 int im_due_state_get(struct wk_store *store, uint32_t slot, struct im_due_state *out);
 int im_due_load(struct im_slot *is);

@@ -12,8 +12,8 @@ enum { OF_STRINGS = 1, OF_NUMBERS_TOO };
 
 enum { DIGEST_BYTES = 15, PREFIX_BYTES = DIGEST_BYTES + 1, ENTRY_BYTES = PREFIX_BYTES + 8 };
 
-static const struct im_seq_index mentions = { IM_TABLE_MENTION, IM_TABLE_MENTIONS, ENTRY_BYTES,
-                                              .after_channel = false };
+const struct im_seq_index im_mentions = { IM_TABLE_MENTION, IM_TABLE_MENTIONS, ENTRY_BYTES,
+                                          .after_channel = false };
 
 static wkim_slice mention_entry(uint8_t out[32], const struct wk_channel_key *key, wkim_slice uid,
                                 bool red_dot, uint64_t seq)
@@ -42,30 +42,31 @@ struct search {
 static int mention_expiry(const struct im *im, wkim_slice value, uint64_t *ms)
 {
     struct wk_cursor v = wk_cursor(value);
-    const uint64_t expires_ms = wk_cursor_u64(&v);
+    struct im_mention_row row;
     (void)im;
 
-    *ms = expires_ms ? expires_ms : UINT64_MAX;
-    return v.bad ? WKIM_ECORRUPT : WKIM_OK;
+    if (!im_mention_row_take(&row, &v))
+        return WKIM_ECORRUPT;
+    *ms = row.expires_ms ? row.expires_ms : UINT64_MAX;
+    return WKIM_OK;
 }
 
 static int mention_take(void *arg, uint64_t seq, wkim_slice value)
 {
     struct search *s = arg;
     struct wk_cursor v = wk_cursor(value);
+    struct im_mention_row row;
 
-    (void)wk_cursor_u64(&v);
-    const uint64_t sender = wk_cursor_u64(&v);
-    if (v.bad)
+    if (!im_mention_row_take(&row, &v))
         return WKIM_ECORRUPT;
-    if (sender != s->reader)
+    if (row.sender != s->reader)
         s->first = seq;
-    return sender != s->reader;
+    return row.sender != s->reader;
 }
 
 int im_mention_newest(struct im_slot *is, const struct wk_channel_key *key, uint64_t *seq)
 {
-    return im_seq_index_newest(is, &mentions, key, seq);
+    return im_seq_index_newest(is, &im_mentions, key, seq);
 }
 
 int im_mention_first(struct im_slot *is, const struct wk_channel_key *key, wkim_slice uid,
@@ -79,7 +80,7 @@ int im_mention_first(struct im_slot *is, const struct wk_channel_key *key, wkim_
         return rc;
     struct search s = { mention_sender(uid), UINT64_MAX };
     struct im_seq_scan scan = { .is = is,
-                                .index = &mentions,
+                                .index = &im_mentions,
                                 .channel = key,
                                 .from = seen + 1,
                                 .now_ms = im_wall_ms(is->im),
@@ -111,19 +112,27 @@ void im_mentions_expect(struct im_slot *is, wkim_slice bytes)
 void im_mentions_prefetch(struct im_slot *is, wkim_slice payload)
 {
     if (!is->mentions && wk_content_may_mention(payload))
-        (void)im_seq_index_switch_get(is, &mentions, &(uint64_t){ 0 });
+        (void)im_seq_index_switch_get(is, &im_mentions, &(uint64_t){ 0 });
 }
 
 int im_mentions_on_apply(struct im_slot *is, struct wk_txn *txn, const struct im_command *cmd)
 {
     if (cmd->in.n && !wk_slice_eq(cmd->in, NUMBERS_ON))
         return WKIM_EPROTO;
-    im_seq_index_switch_put(is, txn, &mentions, cmd->in);
+    im_seq_index_switch_put(is, txn, &im_mentions, cmd->in);
     is->mentions = cmd->in.n ? OF_NUMBERS_TOO : OF_STRINGS;
     return WKIM_OK;
 }
 
 /* ---- writing --------------------------------------------------------------------------------- */
+
+/* The row is no IM_REQUEST, so that a send can write it without a buffer. */
+bool im_mention_row_take(struct im_mention_row *out, struct wk_cursor *c)
+{
+    out->expires_ms = wk_cursor_u64(c);
+    out->sender = wk_cursor_u64(c);
+    return !c->bad;
+}
 
 static int mention_write(struct im_slot *is, struct wk_txn *txn, const struct im_channel *ch,
                          const struct wk_record *r, const struct wk_mentions *m)
@@ -139,7 +148,7 @@ static int mention_write(struct im_slot *is, struct wk_txn *txn, const struct im
                             r->flags & WKIM_FLAG_RED_DOT, r->message_seq);
         memcpy(entries[i], entry, ENTRY_BYTES);
     }
-    return im_seq_index_put(is, txn, &mentions, ch, r->message_seq,
+    return im_seq_index_put(is, txn, &im_mentions, ch, r->message_seq,
                             wk_slice(entries, n * ENTRY_BYTES), wk_slice(value, sizeof(value)));
 }
 
@@ -152,7 +161,7 @@ int im_mentions_put(struct im_slot *is, struct wk_txn *txn, const struct im_chan
     if (!wk_content_may_mention(r->payload) || r->revoker.n || im_key_id(&key).command)
         return WKIM_OK;
     uint64_t numbers = is->mentions == OF_NUMBERS_TOO;
-    int rc = is->mentions ? WKIM_OK : im_seq_index_switch_get(is, &mentions, &numbers);
+    int rc = is->mentions ? WKIM_OK : im_seq_index_switch_get(is, &im_mentions, &numbers);
     if (rc != WKIM_OK)
         return rc == WKIM_ENOTFOUND ? WKIM_OK : rc;
     is->mentions = numbers ? OF_NUMBERS_TOO : OF_STRINGS;
@@ -166,5 +175,5 @@ int im_mentions_put(struct im_slot *is, struct wk_txn *txn, const struct im_chan
 int im_mentions_forget(struct im_slot *is, struct wk_txn *txn, const struct wk_channel_key *key,
                        uint64_t first, uint64_t last)
 {
-    return im_seq_index_forget(is, txn, &mentions, key, first, last);
+    return im_seq_index_forget(is, txn, &im_mentions, key, first, last);
 }

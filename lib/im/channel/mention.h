@@ -1,13 +1,20 @@
 /* The index of mentions.  A message has one entry for each user that it names, or one for all.
  *
  *   Table     Key                             Value
- *   MENTION   digest, u8 red_dot, u64 seq     u64 expires_ms (0: never), u64 hash of the sender
+ *   MENTION   digest, u8 red_dot, u64 seq     im_mention_row
  *   MENTIONS  as index.h says; IM_MENTIONS_ON is the switch
  *
  * A digest stands for the channel and a uid, so long ids make no long rows. */
 #ifndef WK_IM_CHANNEL_MENTION_H
 #define WK_IM_CHANNEL_MENTION_H
-#include "im/internal.h"
+#include "im/channel/index.h"
+
+extern const struct im_seq_index im_mentions;
+struct im_mention_row {
+    uint64_t expires_ms; /* 0: never */
+    uint64_t sender;     /* a hash of the uid */
+};
+bool im_mention_row_take(struct im_mention_row *out, struct wk_cursor *c); /* Any thread */
 
 /* The first message after `seen` that mentions uid and counts as unread; 0: none.  Reader thread */
 int im_mention_first(struct im_slot *is, const struct wk_channel_key *key, wkim_slice uid,

@@ -1,6 +1,7 @@
 #include "im/channel/revision.h"
 #include "im/channel/channel.h"
 #include "im/channel/pins.h"
+#include "im/channel/revision_rows.h"
 #include "im/channel/sleepers.h"
 #include "im/channel/summary.h"
 #include "im/log_time.h"
@@ -107,8 +108,7 @@ int im_revision_advance(struct im_slot *is, struct wk_txn *txn, const struct wk_
         return rc;
     if (before)
         wk_row_delete(txn, slot, IM_TABLE_REVISION_INDEX, im_key_with_number(&k, ch, before));
-    wk_buf_u64(&entry, seq);
-    wk_buf_bytes(&entry, uid.p, uid.n);
+    im_revision_entry_encode(&entry, &(struct im_revision_entry){ .seq = seq, .uid = uid });
     wk_row_put(txn, slot, IM_TABLE_REVISION_INDEX, im_key_with_number(&k, ch, *revision),
                wk_buf_slice(&entry));
     rc = entry.oom ? WKIM_ENOMEM : WKIM_OK;
@@ -131,6 +131,7 @@ int im_revision_note(struct im_slot *is, struct wk_txn *txn, const struct wk_cha
     const bool removed = kind == WKIM_CHANGE_DELETED || kind == WKIM_CHANGE_EXPIRED;
     const uint64_t entry = kind == WKIM_CHANGE_TRIMMED ? 0 : seq;
     struct wk_buf old = WK_BUF_INIT, row = WK_BUF_INIT;
+    struct im_update_row update;
     struct wk_key k;
     uint64_t now_ms;
     int rc = im_log_time(is, &now_ms);
@@ -142,15 +143,12 @@ int im_revision_note(struct im_slot *is, struct wk_txn *txn, const struct wk_cha
     const wkim_slice key = im_key_with_number(&k, ch, entry);
     if (!removed)
         rc = wk_uncommitted_row_get(txn, wk_slot_id(is->slot), IM_TABLE_UPDATE, key, &old);
-    struct wk_cursor c = wk_cursor(wk_buf_slice(&old));
-    uint64_t revision = wk_cursor_u64(&c);
+    (void)im_update_row_decode(&update, wk_buf_slice(&old));
     if (rc == WKIM_OK || rc == WKIM_ENOTFOUND)
-        rc = im_revision_advance(is, txn, ch, entry, WK_LIT(""), now_ms, &revision);
+        rc = im_revision_advance(is, txn, ch, entry, WK_LIT(""), now_ms, &update.revision);
     if (rc == WKIM_OK)
-        rc = im_pins_note(is, txn, ch, seq, kind, revision);
-    wk_buf_u64(&row, revision);
-    wk_buf_str(&row, wk_cursor_str(&c));
-    wk_buf_bytes(&row, c.p, wk_cursor_left(&c));
+        rc = im_pins_note(is, txn, ch, seq, kind, update.revision);
+    im_update_row_encode(&row, &update);
     if (removed)
         wk_buf_u8(&row, (uint8_t)kind);
     wk_row_put(txn, wk_slot_id(is->slot), IM_TABLE_UPDATE, key, wk_buf_slice(&row));
@@ -176,13 +174,17 @@ static int revision_forget(struct im_slot *is, struct wk_txn *txn, const struct 
     rc = wk_uncommitted_row_versions(txn, slot, table, from, end, &rows);
     for (struct wk_cursor c = wk_cursor(wk_buf_slice(&rows));
          rc == WKIM_OK && wk_cursor_left(&c);) {
+        struct im_update_row update = { .revision = 0 };
+        struct im_receipt_row receipt;
+
         wk_row_delete(txn, slot, table, wk_cursor_str(&c));
-        struct wk_cursor value = wk_cursor(wk_cursor_str(&c));
         if (table == IM_TABLE_RECEIPT)
-            (void)wk_cursor_u64(&value);
-        wk_row_delete(txn, slot, IM_TABLE_REVISION_INDEX,
-                      im_key_with_number(&k, ch, wk_cursor_u64(&value)));
-        reactions |= table == IM_TABLE_UPDATE && wk_cursor_str(&value).n;
+            (void)im_receipt_row_decode(&receipt, wk_cursor_str(&c));
+        else
+            (void)im_update_row_decode(&update, wk_cursor_str(&c));
+        const uint64_t revision = table == IM_TABLE_RECEIPT ? receipt.revision : update.revision;
+        wk_row_delete(txn, slot, IM_TABLE_REVISION_INDEX, im_key_with_number(&k, ch, revision));
+        reactions |= update.counts.n != 0;
     }
     if (reactions)
         wk_row_delete_range(txn, slot, IM_TABLE_REACTION, from, end);

@@ -43,12 +43,13 @@ int im_sleepers_add(struct im_slot *is, struct wk_txn *txn, struct im_channel *c
     int rc = sleepers_get(is, ch, &uids);
     struct wk_cursor c = wk_cursor(wk_buf_slice(&uids));
     size_t bytes = uids.n;
+    struct im_sleepers_item item;
     bool listed = false;
 
-    for (; !listed && !c.bad && wk_cursor_left(&c); bytes += ch->id_len)
-        listed = wk_slice_eq(wk_cursor_str(&c), uid);
+    for (; !listed && im_sleepers_item_next(&item, &c); bytes += ch->id_len)
+        listed = wk_slice_eq(item.uid, uid);
     if (rc == WKIM_OK && !listed && bytes < NOTICE_BYTES_MAX) {
-        wk_buf_str(&uids, uid);
+        im_sleepers_item_encode(&uids, &(struct im_sleepers_item){ .uid = uid });
         rc = sleepers_put(is, txn, ch, &uids);
         listed = true;
     }
@@ -64,9 +65,10 @@ void im_sleepers_wake(struct im_slot *is, struct wk_txn *txn, struct im_channel 
     struct im_notice notice = { .key = im_channel_key(ch), .state = IM_AWAKE };
     struct wk_buf uids = WK_BUF_INIT;
     int rc = sleepers_get(is, ch, &uids);
+    struct im_sleepers_item item;
 
-    for (struct wk_cursor c = wk_cursor(wk_buf_slice(&uids)); !c.bad && wk_cursor_left(&c);) {
-        notice.uid = wk_cursor_str(&c);
+    for (struct wk_cursor c = wk_cursor(wk_buf_slice(&uids)); im_sleepers_item_next(&item, &c);) {
+        notice.uid = item.uid;
         im_notices_add(is, &notice, now_ms);
     }
     wk_buf_fini(&uids);

@@ -9,8 +9,8 @@ struct entry {
     uint64_t root, seq; /* big-endian */
 };
 
-static const struct im_seq_index replies = { IM_TABLE_THREAD, IM_TABLE_REPLY, sizeof(struct entry),
-                                             .after_channel = true };
+const struct im_seq_index im_replies = { IM_TABLE_THREAD, IM_TABLE_REPLY, sizeof(struct entry),
+                                         .after_channel = true };
 
 uint64_t im_reply_root(const struct wk_record *r)
 {
@@ -23,23 +23,24 @@ uint64_t im_reply_root(const struct wk_record *r)
 
 int im_reply_is_indexed(struct im_slot *is, const struct wk_channel_key *key, uint64_t seq)
 {
-    return im_seq_index_has(is, &replies, key, seq);
+    return im_seq_index_has(is, &im_replies, key, seq);
 }
 
 int im_reply_newest(struct im_slot *is, const struct wk_channel_key *key, uint64_t *seq)
 {
-    return im_seq_index_newest(is, &replies, key, seq);
+    return im_seq_index_newest(is, &im_replies, key, seq);
 }
 
 static int thread_expiry(const struct im *im, wkim_slice value, uint64_t *ms)
 {
     struct wk_cursor v = wk_cursor(value);
     struct wk_record r = { .expire_s = 0 };
+    struct im_reply_expiry e;
 
-    if (value.n) {
-        r.timestamp_ms = wk_cursor_u64(&v);
-        r.expire_s = wk_cursor_u32(&v);
-        r.from_uid = wk_cursor_rest(&v);
+    if (im_reply_expiry_next(&e, &v)) {
+        r.timestamp_ms = e.timestamp_ms;
+        r.expire_s = e.expire_s;
+        r.from_uid = e.sender;
     }
     *ms = im_hidden(im, &r, UINT64_MAX) ? im_expires_ms(im->opt.clock, &r) : UINT64_MAX;
     return v.bad ? WKIM_ECORRUPT : WKIM_OK;
@@ -57,7 +58,7 @@ int im_thread_scan(const struct im_gaps *g, uint64_t root, uint64_t from, uint64
     const uint64_t name = htobe64(root);
 
     return im_seq_scan(&(struct im_seq_scan){ .is = g->is,
-                                              .index = &replies,
+                                              .index = &im_replies,
                                               .channel = &g->key,
                                               .name = wk_slice(&name, sizeof(name)),
                                               .from = from,
@@ -82,14 +83,14 @@ void im_replies_expect(struct im_slot *is, wkim_slice bytes)
 void im_replies_prefetch(struct im_slot *is, wkim_slice topic)
 {
     if (!is->replies && wk_topic_root(topic))
-        (void)im_seq_index_switch_get(is, &replies, &(uint64_t){ 0 });
+        (void)im_seq_index_switch_get(is, &im_replies, &(uint64_t){ 0 });
 }
 
 int im_replies_on_apply(struct im_slot *is, struct wk_txn *txn, const struct im_command *cmd)
 {
     if (cmd->in.n)
         return WKIM_EPROTO;
-    im_seq_index_switch_put(is, txn, &replies, WK_LIT(""));
+    im_seq_index_switch_put(is, txn, &im_replies, WK_LIT(""));
     is->replies = true;
     return WKIM_OK;
 }
@@ -105,19 +106,22 @@ int im_replies_put(struct im_slot *is, struct wk_txn *txn, const struct im_chann
 
     if (!entry.root || im_key_id(&key).command)
         return WKIM_OK;
-    int rc = is->replies ? WKIM_OK : im_seq_index_switch_get(is, &replies, &(uint64_t){ 0 });
+    int rc = is->replies ? WKIM_OK : im_seq_index_switch_get(is, &im_replies, &(uint64_t){ 0 });
     if (rc != WKIM_OK)
         return rc == WKIM_ENOTFOUND ? WKIM_OK : rc;
     is->replies = true;
     if (r->expire_s) {
         const size_t n = r->from_uid.n < SENDER_BYTES ? r->from_uid.n : SENDER_BYTES;
+        const struct im_reply_expiry e = {
+            .timestamp_ms = r->timestamp_ms,
+            .expire_s = r->expire_s,
+            .sender = wk_slice(n ? r->from_uid.p + r->from_uid.n - n : NULL, n),
+        };
 
-        wk_buf_u64(&value, r->timestamp_ms);
-        wk_buf_u32(&value, r->expire_s);
-        wk_buf_bytes(&value, n ? r->from_uid.p + r->from_uid.n - n : NULL, n);
+        im_reply_expiry_encode(&value, &e);
     }
     rc = value.oom ? WKIM_ENOMEM
-                   : im_seq_index_put(is, txn, &replies, ch, r->message_seq,
+                   : im_seq_index_put(is, txn, &im_replies, ch, r->message_seq,
                                       wk_slice(&entry, sizeof(entry)), wk_buf_slice(&value));
     wk_buf_fini(&value);
     return rc;
@@ -126,5 +130,5 @@ int im_replies_put(struct im_slot *is, struct wk_txn *txn, const struct im_chann
 int im_replies_forget(struct im_slot *is, struct wk_txn *txn, const struct wk_channel_key *key,
                       uint64_t first, uint64_t last)
 {
-    return im_seq_index_forget(is, txn, &replies, key, first, last);
+    return im_seq_index_forget(is, txn, &im_replies, key, first, last);
 }

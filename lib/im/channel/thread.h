@@ -5,15 +5,20 @@
  * message that no thread has.  Sending does not read the root: it need not exist any more.
  *
  *   Table    Key                          Value
- *   THREAD   channel, u64 root, u64 seq   empty, or of a reply that expires: u64 timestamp_ms,
- *                                         u32 expire_s, and the end of its sender's uid
+ *   THREAD   channel, u64 root, u64 seq   empty, or im_reply_expiry if the reply expires
  *   REPLY    as index.h says
  *
  * The value is what im_hidden needs, so a count reads no messages. */
 #ifndef WK_IM_CHANNEL_THREAD_H
 #define WK_IM_CHANNEL_THREAD_H
 #include "im/channel/gaps.h"
+#include "im/channel/index.h"
 #include "im/channel/seqs.h"
+
+extern const struct im_seq_index im_replies;
+/* sender is the end of the uid. */
+#define IM_REPLY_EXPIRY_FIELDS(X) X(u64, timestamp_ms) X(u32, expire_s) X(bytes, sender)
+IM_REQUEST(im_reply_expiry, IM_REPLY_EXPIRY_FIELDS)
 
 /* The root that the message names; 0: none.  It is a reply only if im_reply_is_indexed. */
 uint64_t im_reply_root(const struct wk_record *r);

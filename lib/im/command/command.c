@@ -13,7 +13,6 @@
 #define LIMIT_MAX 10000
 #define GENERATIONS 4             /* answers of sync that an acknowledgement can still mean */
 #define HANDED_BYTES_MAX (1u << 20)
-#define HANDED_FORMAT 1
 #define AGAIN_SLOTS_MAX 16        /* so that the share of each holds the longest command */
 
 /* ---- rows of the receivers ------------------------------------------------------------------- */
@@ -89,7 +88,7 @@ struct sync {
     struct wk_buf handed;    /* the row */
     struct wk_buf start;     /* the name after which the rows were begun; empty: at the first */
     bool wrapped;            /* the rows up to that one are under way */
-    uint64_t last, max;      /* of this answer, as in struct generation */
+    uint64_t last, max;      /* of this answer, as in struct im_handed */
     struct wk_buf positions;
 };
 
@@ -107,21 +106,15 @@ static void command_free_sync(struct sync *s)
     wk_free(s);
 }
 
-/* One answered sync: the number of its last message, its highest number, and (key, u64 last handed
- * out) for each channel in it. */
-struct generation {
-    uint64_t last, max;
-    wkim_slice positions;
-};
-
-static int command_decode_generation(struct generation *g, wkim_slice in)
+static bool command_next_position(struct wk_cursor *c, struct wk_channel_key *key, uint64_t *seq)
 {
-    struct wk_cursor c = wk_cursor(in);
+    struct im_handed_position p;
 
-    g->last = wk_cursor_u64(&c);
-    g->max = wk_cursor_u64(&c);
-    g->positions = wk_cursor_rest(&c);
-    return c.bad ? WKIM_EPROTO : WKIM_OK;
+    if (!im_handed_position_next(&p, c))
+        return false;
+    *key = (struct wk_channel_key){ p.type, p.id };
+    *seq = p.seq;
+    return im_channel_key_fits(key);
 }
 
 /* A large account goes on at the first channel of its last answer, and wraps around.  Otherwise
@@ -134,16 +127,15 @@ static int command_begin(struct sync *s)
     struct wk_cursor row = wk_cursor(wk_buf_slice(&s->handed));
     const bool small = a->whole && a->n_rows <= IM_ACCOUNT_SMALL;
     struct wk_channel_key key;
-    struct generation g;
+    struct im_handed g;
 
     a->from[IM_ORDER_COMMANDS] = IM_FRONT;
     s->view.max = small ? IM_ACCOUNT_SMALL : FIRST_ROWS;
-    if (small || wk_cursor_u8(&row) != HANDED_FORMAT ||
-        command_decode_generation(&g, wk_cursor_str(&row)) != WKIM_OK)
+    if (small || wk_cursor_u8(&row) != IM_HANDED_FORMAT ||
+        im_handed_decode(&g, wk_cursor_str(&row)) != WKIM_OK)
         return rc == WKIM_ENOTFOUND ? WKIM_OK : rc;
     row = wk_cursor(g.positions);
-    im_channel_key_decode(&row, &key);
-    if (row.bad || !im_key_id(&key).command)
+    if (!command_next_position(&row, &key, &(uint64_t){ 0 }) || !im_key_id(&key).command)
         return WKIM_OK;
     im_account_seek(a, &key);
     if (!a->after.oom)
@@ -202,8 +194,10 @@ static void command_collect(struct sync *s)
             any = true;
         }
         if (any) {
-            im_channel_key_encode(&s->positions, it->type, im_conv_view_id(v, it));
-            wk_buf_u64(&s->positions, s->last);
+            const struct im_handed_position p = { .type = it->type,
+                                                  .id = im_conv_view_id(v, it),
+                                                  .seq = s->last };
+            im_handed_position_encode(&s->positions, &p);
         }
     }
 }
@@ -214,9 +208,9 @@ static bool command_handed_row(const struct sync *s, const struct wk_buf *gen, s
     struct wk_cursor cur = wk_cursor(wk_buf_slice(&s->handed));
     uint32_t n = 1;
 
-    wk_buf_u8(row, HANDED_FORMAT);
+    wk_buf_u8(row, IM_HANDED_FORMAT);
     wk_buf_str(row, wk_buf_slice(gen));
-    if (wk_cursor_u8(&cur) != HANDED_FORMAT)
+    if (wk_cursor_u8(&cur) != IM_HANDED_FORMAT)
         return true;
     while (wk_cursor_left(&cur) && !cur.bad && n < GENERATIONS) {
         wkim_slice old = wk_cursor_str(&cur);
@@ -240,11 +234,12 @@ static void command_answer(struct sync *s)
     struct wk_call *c = s->view.call;
     struct im_slot *is = s->view.is;
     struct wk_buf gen = WK_BUF_INIT, row = WK_BUF_INIT, in = WK_BUF_INIT;
+    const struct im_handed handed = { .last = s->last,
+                                      .max = s->max,
+                                      .positions = wk_buf_slice(&s->positions) };
     bool propose = false;
 
-    wk_buf_u64(&gen, s->last);
-    wk_buf_u64(&gen, s->max);
-    wk_buf_bytes(&gen, s->positions.p, s->positions.n);
+    im_handed_encode(&gen, &handed);
     if (s->view.rc == WKIM_OK && s->positions.n && command_handed_row(s, &gen, &row)) {
         wk_buf_str(&in, s->view.uid);
         wk_buf_bytes(&in, row.p, row.n);
@@ -540,13 +535,13 @@ int im_cmd_handed_apply(struct im_slot *is, struct wk_txn *txn, const struct im_
 static int command_choose(wkim_slice row, uint64_t number, wkim_slice *positions)
 {
     struct wk_cursor cur = wk_cursor(row);
-    struct generation g, newest = { .positions = wk_slice(NULL, 0) };
+    struct im_handed g, newest = { .positions = wk_slice(NULL, 0) };
     bool first = true;
 
-    if (wk_cursor_u8(&cur) != HANDED_FORMAT)
+    if (wk_cursor_u8(&cur) != IM_HANDED_FORMAT)
         return WKIM_ENOTFOUND;
     while (wk_cursor_left(&cur) && !cur.bad) {
-        if (command_decode_generation(&g, wk_cursor_str(&cur)) != WKIM_OK)
+        if (im_handed_decode(&g, wk_cursor_str(&cur)) != WKIM_OK)
             return WKIM_ECORRUPT;
         if (first)
             newest = g;
@@ -630,15 +625,11 @@ int im_cmd_read_apply(struct im_slot *is, struct wk_txn *txn, const struct im_co
     struct wk_cursor c = wk_cursor(cmd->in);
     wkim_slice uid = wk_cursor_str(&c);
     bool create = wk_cursor_u8(&c);
-    uint64_t now = wk_cursor_u64(&c);
+    uint64_t now = wk_cursor_u64(&c), seq;
+    struct wk_channel_key key;
     int rc = WKIM_OK;
 
-    while (rc == WKIM_OK && wk_cursor_left(&c) && !c.bad) {
-        struct wk_channel_key key;
-        im_channel_key_decode(&c, &key);
-        uint64_t seq = wk_cursor_u64(&c);
-        if (!c.bad && wk_uid_fits(uid))
-            rc = command_advance(is, txn, uid, &key, seq, create, now);
-    }
+    while (rc == WKIM_OK && wk_uid_fits(uid) && command_next_position(&c, &key, &seq))
+        rc = command_advance(is, txn, uid, &key, seq, create, now);
     return rc;
 }

@@ -2,6 +2,16 @@
 #ifndef WK_IM_COMMAND_COMMAND_H
 #define WK_IM_COMMAND_COMMAND_H
 #include "im/internal.h"
+#include "im/stored_key.h"
+
+/* A row of IM_TABLE_HANDED is this byte and (str im_handed)*, newest first. */
+#define IM_HANDED_FORMAT 1
+/* One answered sync: the number of its last message, its highest number, and for each channel in
+ * it an im_handed_position with the last number handed out.  IM_CMD_READ ends with these too. */
+#define IM_HANDED_FIELDS(X) X(u64, last) X(u64, max) X(bytes, positions)
+IM_REQUEST(im_handed, IM_HANDED_FIELDS)
+#define IM_HANDED_POSITION_FIELDS(X) X(u8, type) X(str, id) X(u64, seq)
+IM_REQUEST(im_handed_position, IM_HANDED_POSITION_FIELDS)
 
 /* Rows of the receivers of a stored command; h names them when the sender did. */
 int im_command_rows(struct im_slot *is, struct wk_txn *txn, uint64_t id, struct im_channel *ch,

@@ -1,39 +1,44 @@
 /* Tombstones: which conversations of a user went away, and when, so that a client that asks for
  * changes learns of them.  One row per uid, newest first, bounded. */
 #include "im/conversation/conversation.h"
+#include "im/conversation/left_row.h"
 
 #define ENTRIES_MAX 256
 #define BYTES_MAX 65536
-#define FORMAT 1
+
+static bool left_next(struct im_left_entry *e, struct wk_cursor *c)
+{
+    if (!im_left_entry_next(e, c))
+        return false;
+    c->bad = !im_channel_key_fits(&(struct wk_channel_key){ e->type, e->id });
+    return !c->bad;
+}
 
 /* The new entry, then the old ones but the same channel's, within the bounds. */
 static void left_rewrite(struct wk_buf *out, wkim_slice old, const struct wk_channel_key *key,
                          uint64_t now_ms)
 {
     struct wk_cursor c = wk_cursor(old);
-    bool known = wk_cursor_u8(&c) == FORMAT;
-    uint64_t dropped = known ? wk_cursor_u64(&c) : 0;
+    struct im_left_head head;
+    const bool known = im_left_head_take(&head, &c) && head.format == IM_LEFT_FORMAT;
+    struct im_left_entry e = { .type = key->type, .id = key->id, .left_ms = now_ms };
     struct wk_buf kept = WK_BUF_INIT;
     uint32_t n = 1;
 
-    im_channel_key_encode(&kept, key->type, key->id);
-    wk_buf_u64(&kept, now_ms);
-    while (known && wk_cursor_left(&c) && !c.bad) {
-        struct wk_channel_key k;
-        im_channel_key_decode(&c, &k);
-        uint64_t ms = wk_cursor_u64(&c);
-        if (c.bad || (k.type == key->type && wk_slice_eq(k.id, key->id)))
+    if (!known)
+        head = (struct im_left_head){ .format = IM_LEFT_FORMAT };
+    im_left_entry_encode(&kept, &e);
+    while (known && left_next(&e, &c)) {
+        if (e.type == key->type && wk_slice_eq(e.id, key->id))
             continue;
-        if (n == ENTRIES_MAX || kept.n + k.id.n > BYTES_MAX) {
-            dropped = ms > dropped ? ms : dropped;
+        if (n == ENTRIES_MAX || kept.n + e.id.n > BYTES_MAX) {
+            head.dropped_ms = e.left_ms > head.dropped_ms ? e.left_ms : head.dropped_ms;
             continue;
         }
-        im_channel_key_encode(&kept, k.type, k.id);
-        wk_buf_u64(&kept, ms);
+        im_left_entry_encode(&kept, &e);
         n++;
     }
-    wk_buf_u8(out, FORMAT);
-    wk_buf_u64(out, dropped);
+    im_left_head_encode(out, &head);
     wk_buf_bytes(out, kept.p, kept.n);
     out->oom |= kept.oom;
     wk_buf_fini(&kept);
@@ -69,19 +74,16 @@ int im_left_read(struct im_slot *is, wkim_slice uid, uint64_t *kept_since_ms,
     struct wk_buf row = WK_BUF_INIT;
     int rc = wk_row_get(wk_slot_store(is->slot), wk_slot_id(is->slot), IM_TABLE_LEFT, uid, &row);
     struct wk_cursor c = wk_cursor(wk_buf_slice(&row));
+    struct im_left_head head;
+    struct im_left_entry e;
 
     *kept_since_ms = 0;
-    if (rc == WKIM_OK && wk_cursor_u8(&c) != FORMAT)
+    if (rc == WKIM_OK && (!im_left_head_take(&head, &c) || head.format != IM_LEFT_FORMAT))
         rc = WKIM_ECORRUPT;
     if (rc == WKIM_OK)
-        *kept_since_ms = wk_cursor_u64(&c);
-    while (rc == WKIM_OK && each && wk_cursor_left(&c) && !c.bad) {
-        struct wk_channel_key key;
-        im_channel_key_decode(&c, &key);
-        uint64_t ms = wk_cursor_u64(&c);
-        if (!c.bad)
-            rc = each(arg, &key, ms);
-    }
+        *kept_since_ms = head.dropped_ms;
+    while (rc == WKIM_OK && each && left_next(&e, &c))
+        rc = each(arg, &(struct wk_channel_key){ e.type, e.id }, e.left_ms);
     wk_buf_fini(&row);
     return rc == WKIM_ENOTFOUND ? WKIM_OK : c.bad ? WKIM_ECORRUPT : rc;
 }

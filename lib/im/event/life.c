@@ -7,6 +7,7 @@
  * the removal of the row by which timeout.c finds open streams. */
 #include "im/event/internal.h"
 #include "im/channel/revision.h"
+#include "im/queue_rows.h"
 #include "im/stream_requests.h"
 
 enum { TOLD_WEBHOOK = 1, TOLD_PUSH = 2 }; /* the stage of an IM_STREAM_END after apply */
@@ -139,10 +140,11 @@ int im_stream_open_apply(struct im_slot *is, struct wk_txn *txn, const struct im
 static int life_queue(struct im_slot *is, struct wk_txn *txn, const struct im_command *cmd,
                       const struct im_stream_end *end, bool push)
 {
+    const struct wk_channel_key *key = &end->key;
+    const struct im_queued_message m = { .type = key->type, .id = key->id, .seq = end->seq };
     struct wk_buf message = WK_BUF_INIT;
 
-    im_channel_key_encode(&message, end->key.type, end->key.id);
-    wk_buf_u64(&message, end->seq);
+    im_queued_message_encode(&message, &m);
     const int rc = message.oom ? WKIM_ENOMEM : WKIM_OK;
     if (rc == WKIM_OK && end->webhook)
         im_pending_put(is, txn, IM_PENDING_STREAM, cmd->id, wk_buf_slice(&message));

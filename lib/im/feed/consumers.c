@@ -1,9 +1,7 @@
-/* Named consumers.  Each has a row with its cursor, and one row lists them all as
- * (str name, u64 position)*, for their limit and their metrics. */
+/* Named consumers.  Each has a row with its cursor, and one row lists them all, for their limit
+ * and their metrics. */
 #include "im/feed/internal.h"
 #include <inttypes.h>
-
-#define LIST_KEY WK_LIT("c")
 
 bool im_feed_consumer_is_valid(wkim_slice name)
 {
@@ -20,16 +18,14 @@ bool im_feed_consumer_is_valid(wkim_slice name)
 static int consumers_except(struct im_slot *is, wkim_slice name, struct wk_buf *out)
 {
     struct wk_buf list = WK_BUF_INIT;
-    const int rc = im_feed_state_get(is, LIST_KEY, &list);
+    const int rc = im_feed_state_get(is, IM_FEED_CONSUMERS_KEY, &list);
+    struct im_feed_consumer other;
     int count = 0;
 
-    for (struct wk_cursor c = wk_cursor(wk_buf_slice(&list)); wk_cursor_left(&c) && !c.bad;) {
-        const wkim_slice other = wk_cursor_str(&c);
-        const uint64_t position = wk_cursor_u64(&c);
-        if (c.bad || wk_slice_eq(other, name))
+    for (struct wk_cursor c = wk_cursor(wk_buf_slice(&list)); im_feed_consumer_next(&other, &c);) {
+        if (wk_slice_eq(other.name, name))
             continue;
-        wk_buf_str(out, other);
-        wk_buf_u64(out, position);
+        im_feed_consumer_encode(out, &other);
         count++;
     }
     wk_buf_fini(&list);
@@ -69,14 +65,15 @@ int im_feed_ack_apply(struct im_slot *is, struct wk_txn *txn, const struct im_co
         rc = others;
     } else if (!bytes.n) {
         wk_row_delete(txn, slot, IM_TABLE_FEED_CURSOR, name);
-        rc = im_feed_state_put(is, txn, LIST_KEY, &list);
+        rc = im_feed_state_put(is, txn, IM_FEED_CONSUMERS_KEY, &list);
     } else if (others >= WKIM_FEED_CONSUMERS_MAX) {
         rc = consumers_refuse(cmd, WKIM_ETOOBIG);
     } else {
-        wk_buf_str(&list, name);
-        wk_buf_u64(&list, cursor.position);
+        const struct im_feed_consumer own = { .name = name, .position = cursor.position };
+
+        im_feed_consumer_encode(&list, &own);
         wk_row_put(txn, slot, IM_TABLE_FEED_CURSOR, name, bytes);
-        rc = im_feed_state_put(is, txn, LIST_KEY, &list);
+        rc = im_feed_state_put(is, txn, IM_FEED_CONSUMERS_KEY, &list);
     }
     wk_buf_fini(&list);
     return rc;
@@ -106,19 +103,18 @@ static struct total *consumers_total(struct wk_buf *totals, wkim_slice name)
 static void consumers_add_slot(struct wk_store *store, uint32_t slot, struct wk_buf *totals)
 {
     struct wk_buf list = WK_BUF_INIT;
+    struct im_feed_consumer r;
     struct im_feed_head head;
 
-    if (wk_row_get(store, slot, IM_TABLE_FEED_STATE, LIST_KEY, &list) == WKIM_OK &&
+    if (wk_row_get(store, slot, IM_TABLE_FEED_STATE, IM_FEED_CONSUMERS_KEY, &list) == WKIM_OK &&
         im_changes_head(store, slot, &head) == WKIM_OK) {
-        for (struct wk_cursor c = wk_cursor(wk_buf_slice(&list)); wk_cursor_left(&c);) {
-            const wkim_slice name = wk_cursor_str(&c);
-            const uint64_t position = wk_cursor_u64(&c);
+        for (struct wk_cursor c = wk_cursor(wk_buf_slice(&list)); im_feed_consumer_next(&r, &c);) {
             struct total *t =
-                im_feed_consumer_is_valid(name) ? consumers_total(totals, name) : NULL;
+                im_feed_consumer_is_valid(r.name) ? consumers_total(totals, r.name) : NULL;
             if (!t)
                 break;
-            t->lag += head.last > position ? head.last - position : 0;
-            t->expired += position < head.floor;
+            t->lag += head.last > r.position ? head.last - r.position : 0;
+            t->expired += r.position < head.floor;
         }
     }
     wk_buf_fini(&list);

@@ -2,14 +2,9 @@
  * would also fit a cluster that was imported or started empty. */
 #include "im/feed/internal.h"
 
-#define HISTORY_KEY WK_LIT("i")
-
 static int history_decode(struct im_feed_history *out, struct wk_buf *row_take, int rc)
 {
-    struct wk_cursor c = wk_cursor(wk_buf_slice(row_take));
-
-    out->id = wk_cursor_u64(&c);
-    out->unnamed_below = wk_cursor_u64(&c);
+    (void)im_feed_history_decode(out, wk_buf_slice(row_take)); /* no row gives zeros */
     wk_buf_fini(row_take);
     return rc == WKIM_ENOTFOUND ? WKIM_OK : rc;
 }
@@ -17,15 +12,16 @@ static int history_decode(struct im_feed_history *out, struct wk_buf *row_take, 
 int im_feed_history_stored(struct wk_store *s, uint32_t slot, struct im_feed_history *out)
 {
     struct wk_buf row = WK_BUF_INIT;
+    const int rc = wk_row_get(s, slot, IM_TABLE_FEED_STATE, IM_FEED_HISTORY_KEY, &row);
 
-    return history_decode(out, &row, wk_row_get(s, slot, IM_TABLE_FEED_STATE, HISTORY_KEY, &row));
+    return history_decode(out, &row, rc);
 }
 
 int im_feed_history_get(struct im_slot *is, struct im_feed_history *out)
 {
     struct wk_buf row = WK_BUF_INIT;
 
-    return history_decode(out, &row, im_feed_state_get(is, HISTORY_KEY, &row));
+    return history_decode(out, &row, im_feed_state_get(is, IM_FEED_HISTORY_KEY, &row));
 }
 
 int im_feed_history_name(struct im_slot *is, struct wk_txn *txn, uint64_t id,
@@ -37,10 +33,10 @@ int im_feed_history_name(struct im_slot *is, struct wk_txn *txn, uint64_t id,
 
     if (rc != WKIM_OK || out->id || !id)
         return rc;
-    *out = (struct im_feed_history){ id, head->generation ? head->last + 1 : 0 };
-    wk_buf_u64(&row, out->id);
-    wk_buf_u64(&row, out->unnamed_below);
-    rc = im_feed_state_put(is, txn, HISTORY_KEY, &row);
+    out->id = id;
+    out->unnamed_below = head->generation ? head->last + 1 : 0;
+    im_feed_history_encode(&row, out);
+    rc = im_feed_state_put(is, txn, IM_FEED_HISTORY_KEY, &row);
     wk_buf_fini(&row);
     return rc;
 }

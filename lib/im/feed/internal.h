@@ -2,6 +2,7 @@
 #ifndef WK_IM_FEED_INTERNAL_H
 #define WK_IM_FEED_INTERNAL_H
 #include "im/feed/feed.h"
+#include "im/feed_rows.h"
 
 #define IM_FEED_FULL 1 /* ends a scan: the page has no room for the next row */
 
@@ -50,10 +51,6 @@ void im_feed_put_marker(struct im_feed_page *p, const char *kind);
 int im_feed_copy(struct im_feed_page *p);
 
 /* history.c */
-struct im_feed_history {
-    uint64_t id;            /* 0: none yet */
-    uint64_t unnamed_below; /* cursors without an id were issued for lower positions only */
-};
 int im_feed_history_stored(struct wk_store *s, uint32_t slot, struct im_feed_history *out);
 int im_feed_history_get(struct im_slot *is, struct im_feed_history *out); /* on the shard */
 /* In apply, with the head loaded: the first id that is not 0 stays. */

@@ -7,22 +7,17 @@
 
 #define CHECK_MS 1000
 #define ERASE_PAUSE_MS 5
-#define POINTS_KEY WK_LIT("p")
 /* Replicas must agree on these: other values need a new command. */
 #define POINTS_MAX 64
 #define POINTS_PER_AGE 32
 #define POINTS_PER_SIZE 16
 #define ERASE_MAX 2048
 
-struct point {
-    uint64_t ms, position, bytes;
-};
-
 struct trim {
     struct im_feed_options limits;
     uint64_t now_ms;
     struct im_feed_head head;
-    struct point points[POINTS_MAX]; /* ascending; the first is the floor */
+    struct im_feed_point points[POINTS_MAX]; /* ascending; the first is the floor */
     size_t n;
 };
 
@@ -32,27 +27,31 @@ static int upkeep_load(struct im_slot *is, struct trim *t)
     int rc = im_changes_load(is);
 
     if (rc == WKIM_OK)
-        rc = im_feed_state_get(is, POINTS_KEY, &row);
+        rc = im_feed_state_get(is, IM_FEED_POINTS_KEY, &row);
     t->head = is->changes.head;
     struct wk_cursor c = wk_cursor(wk_buf_slice(&row));
-    do { /* a missing row yields the floor 0 */
-        struct point *point = &t->points[t->n++];
-        point->ms = wk_cursor_u64(&c);
-        point->position = wk_cursor_u64(&c);
-        point->bytes = wk_cursor_u64(&c);
-    } while (wk_cursor_left(&c) && t->n < POINTS_MAX);
+    do /* a missing row yields the floor 0 */
+        (void)im_feed_point_take(&t->points[t->n++], &c);
+    while (wk_cursor_left(&c) && t->n < POINTS_MAX);
     wk_buf_fini(&row);
     return rc;
 }
 
-static uint64_t upkeep_age(const struct trim *t, const struct point *point)
+static uint64_t upkeep_age(const struct trim *t, const struct im_feed_point *point)
 {
     return t->now_ms > point->ms ? t->now_ms - point->ms : 0;
 }
 
+static struct im_feed_point upkeep_point_now(const struct trim *t)
+{
+    return (struct im_feed_point){ .ms = t->now_ms,
+                                   .position = t->head.last,
+                                   .bytes = t->head.bytes };
+}
+
 static bool upkeep_add_point(struct trim *t)
 {
-    const struct point *newest = &t->points[t->n - 1];
+    const struct im_feed_point *newest = &t->points[t->n - 1];
 
     if (newest->position == t->head.last ||
         (upkeep_age(t, newest) < t->limits.max_age_ms / POINTS_PER_AGE &&
@@ -60,14 +59,14 @@ static bool upkeep_add_point(struct trim *t)
         return false;
     if (t->n < POINTS_MAX)
         t->n++;
-    t->points[t->n - 1] = (struct point){ t->now_ms, t->head.last, t->head.bytes };
+    t->points[t->n - 1] = upkeep_point_now(t);
     return true;
 }
 
 static void upkeep_raise_floor(struct trim *t)
 {
-    struct point *floor = &t->points[0];
-    const struct point *next = &t->points[1];
+    struct im_feed_point *floor = &t->points[0];
+    const struct im_feed_point *next = &t->points[1];
     const uint64_t max = t->limits.max_bytes;
     uint64_t cut = floor->bytes; /* the bytes up to here have to go */
 
@@ -93,7 +92,7 @@ static bool upkeep_plan(struct trim *t)
         /* The skipped position stands for the changes that go unrecorded: every cursor expires. */
         t->head.on = false;
         t->head.last++;
-        t->points[0] = (struct point){ t->now_ms, t->head.last, t->head.bytes };
+        t->points[0] = upkeep_point_now(t);
         t->n = 1;
     } else {
         added = upkeep_add_point(t);
@@ -122,12 +121,9 @@ int im_feed_trim_apply(struct im_slot *is, struct wk_txn *txn, const struct im_c
         im_changes_erase(txn, wk_slot_id(is->slot), ++t.head.erased);
     is->changes.head = t.head;
     im_changes_save(is, txn);
-    for (size_t i = 0; i < t.n; i++) {
-        wk_buf_u64(&row, t.points[i].ms);
-        wk_buf_u64(&row, t.points[i].position);
-        wk_buf_u64(&row, t.points[i].bytes);
-    }
-    rc = im_feed_state_put(is, txn, POINTS_KEY, &row);
+    for (size_t i = 0; i < t.n; i++)
+        im_feed_point_encode(&row, &t.points[i]);
+    rc = im_feed_state_put(is, txn, IM_FEED_POINTS_KEY, &row);
     wk_buf_fini(&row);
     return rc;
 }

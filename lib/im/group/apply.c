@@ -100,8 +100,8 @@ static int apply_create(struct change *x)
                                             .history = WK_HISTORY_JOINED,
                                             .created_ms = x->r.now_ms,
                                             .updated_ms = x->r.now_ms };
-    wk_buf_u64(&x->request, x->r.content);
-    wk_buf_bytes(&x->request, x->r.key.id.p, x->r.key.id.n);
+    im_group_made_encode(&x->request,
+                         &(struct im_group_made){ .content = x->r.content, .id = x->r.key.id });
     wk_row_put(x->e.txn, wk_slot_id(x->e.is->slot), IM_TABLE_GROUP_REQUEST, x->r.request,
                wk_buf_slice(&x->request));
     int rc = apply_add(x);
@@ -240,16 +240,17 @@ static int apply_unless_repeated(struct change *x)
 {
     const int rc = wk_uncommitted_row_get(x->e.txn, wk_slot_id(x->e.is->slot),
                                           IM_TABLE_GROUP_REQUEST, x->r.request, &x->request);
-    struct wk_cursor row = wk_cursor(wk_buf_slice(&x->request));
+    struct im_group_made made;
 
     /* It passed the leader unchecked, as a repeat, and its row has been swept since. */
     if (rc == WKIM_ENOTFOUND && x->r.actor.n && !x->r.admitted.n)
         return IM_GROUP_OTHER_REQUEST;
     if (rc != WKIM_OK)
         return rc == WKIM_ENOTFOUND ? apply_judged(x) : rc;
-    if (wk_cursor_u64(&row) != x->r.content)
+    (void)im_group_made_decode(&made, wk_buf_slice(&x->request));
+    if (made.content != x->r.content)
         return IM_GROUP_OTHER_REQUEST;
-    x->r.key.id = wk_cursor_rest(&row);
+    x->r.key.id = made.id;
     return im_group_open(x->e.is, &x->r.key, &x->e.ch);
 }
 

@@ -3,6 +3,10 @@
 #define WK_IM_GROUP_GROUP_H
 #include "im/internal.h"
 
+/* A row of IM_TABLE_GROUP_REQUEST: the digest of a CREATE, and the id of the group that it made. */
+#define IM_GROUP_MADE_FIELDS(X) X(u64, content) X(bytes, id)
+IM_REQUEST(im_group_made, IM_GROUP_MADE_FIELDS)
+
 /* admit.c */
 enum wk_call_result im_group_handle(struct im_slot *is, struct wk_call *c);
 /* heir.c: IM_LIST_CHANGE */

@@ -6,6 +6,7 @@
 #include "im/deliver/deliver.h"
 #include "im/deliver/live.h"
 #include "im/outbox.h"
+#include "im/queue_rows.h"
 #include "im/update/update.h"
 #include "proto/jsonrpc.h"
 
@@ -61,7 +62,7 @@ int im_group_notify(const struct im_roles_edit *e, const struct im_command *cmd,
     struct wk_buf row = WK_BUF_INIT;
 
     if (webhook) {
-        wk_buf_u64(&row, e->now_ms);
+        im_queued_text_encode(&row, &(struct im_queued_text){ .now_ms = e->now_ms });
         notify_json(&row, e, r);
         im_pending_put(e->is, e->txn, IM_PENDING_GROUP, cmd->id, wk_buf_slice(&row));
     }

@@ -60,7 +60,7 @@ static int apply_load(struct change *x)
         (x->u.message_id && x->u.message_id != (uint64_t)x->message.message_id))
         return IM_UPDATE_NOT_FOUND;
     rc = apply_get(x, IM_TABLE_UPDATE, im_key_with_number(&k, &x->u.key, x->u.seq), &x->stored);
-    x->row = im_update_row_decode(wk_buf_slice(&x->stored));
+    (void)im_update_row_decode(&x->row, wk_buf_slice(&x->stored)); /* no row gives zeros */
     return rc < 0 ? rc : WKIM_OK;
 }
 
@@ -71,9 +71,7 @@ static int apply_save_row(struct change *x)
     const int rc = im_revision_advance(x->is, x->txn, &x->u.key, x->u.seq, WK_LIT(""), x->u.now_ms,
                                        &x->row.revision);
 
-    wk_buf_u64(b, x->row.revision);
-    wk_buf_str(b, x->row.counts);
-    wk_buf_bytes(b, x->row.edits.p, x->row.edits.n);
+    im_update_row_encode(b, &x->row);
     wk_row_put(x->txn, x->slot, IM_TABLE_UPDATE, im_key_with_number(&k, &x->u.key, x->u.seq),
                wk_buf_slice(b));
     x->effective = true;
@@ -149,12 +147,22 @@ static int apply_replace(struct change *x)
     return rc == WKIM_OK ? apply_save_message(x) : rc;
 }
 
+bool im_recent_edit_take(struct im_recent_edit *out, struct wk_cursor *c)
+{
+    out->id = wk_cursor_bytes(c, DIGEST_BYTES);
+    out->request = wk_cursor_bytes(c, DIGEST_BYTES);
+    out->version = wk_cursor_u64(c);
+    out->updated_ms = wk_cursor_u64(c);
+    return !c->bad;
+}
+
 static int apply_edit(struct change *x)
 {
     const uint64_t version = htobe64(x->u.version);
     const wkim_slice parts[] = { wk_slice(&version, sizeof(version)), x->u.payload, x->u.file_ids };
     const size_t older = (size_t)(EDITS_KEPT - 1) * EDIT_BYTES;
     struct wk_record *m = &x->message;
+    struct im_recent_edit edit;
     uint8_t id[32], request[32];
 
     wk_hmac_sha256(request, x->u.uid, parts, x->u.file_ids.n ? 3 : 2);
@@ -162,14 +170,13 @@ static int apply_edit(struct change *x)
     const wkim_slice name =
         x->u.request_id.n ? x->u.request_id : wk_slice(request, sizeof(request));
     wk_hmac_sha256(id, x->u.uid, &name, 1);
-    for (struct wk_cursor all = wk_cursor(x->row.edits); wk_cursor_left(&all) >= EDIT_BYTES;) {
-        struct wk_cursor edit = wk_cursor(wk_cursor_bytes(&all, EDIT_BYTES));
-        if (!wk_slice_eq(wk_cursor_bytes(&edit, DIGEST_BYTES), wk_slice(id, DIGEST_BYTES)))
+    for (struct wk_cursor all = wk_cursor(x->row.edits); im_recent_edit_take(&edit, &all);) {
+        if (!wk_slice_eq(edit.id, wk_slice(id, DIGEST_BYTES)))
             continue;
-        if (!wk_slice_eq(wk_cursor_bytes(&edit, DIGEST_BYTES), wk_slice(request, DIGEST_BYTES)))
+        if (!wk_slice_eq(edit.request, wk_slice(request, DIGEST_BYTES)))
             return IM_UPDATE_OTHER_REQUEST;
-        m->version = wk_cursor_u64(&edit);
-        m->updated_ms = wk_cursor_u64(&edit);
+        m->version = edit.version;
+        m->updated_ms = edit.updated_ms;
         return WKIM_OK;
     }
     if (m->revoker.n || m->setting & WKIM_SETTING_STREAM)
@@ -226,30 +233,27 @@ static int apply_recount(struct change *x, bool on)
 {
     uint32_t kinds = 0, total = 0;
     bool listed = false;
+    struct im_reaction_count r;
     int own = 0;
 
-    for (struct wk_cursor c = wk_cursor(x->row.counts); wk_cursor_left(&c) && !c.bad; kinds++) {
-        const wkim_slice emoji = wk_cursor_str(&c);
-        uint32_t count = wk_cursor_u32(&c);
-        total += count;
-        if (wk_slice_eq(emoji, x->u.emoji)) {
+    for (struct wk_cursor c = wk_cursor(x->row.counts); im_reaction_count_next(&r, &c); kinds++) {
+        total += r.count;
+        if (wk_slice_eq(r.emoji, x->u.emoji)) {
             listed = true;
-            count = on ? count + 1 : count - 1;
+            r.count = on ? r.count + 1 : r.count - 1;
         } else if (on) {
-            const int mine = apply_has_reacted(x, emoji);
+            const int mine = apply_has_reacted(x, r.emoji);
             if (mine < 0)
                 return mine;
             own += mine;
         }
-        if (count) {
-            wk_buf_str(&x->list, emoji);
-            wk_buf_u32(&x->list, count);
-        }
+        if (r.count)
+            im_reaction_count_encode(&x->list, &r);
     }
     if (on && !listed) {
         kinds++;
-        wk_buf_str(&x->list, x->u.emoji);
-        wk_buf_u32(&x->list, 1);
+        r = (struct im_reaction_count){ .emoji = x->u.emoji, .count = 1 };
+        im_reaction_count_encode(&x->list, &r);
     }
     return on && (kinds > WKIM_REACTION_KINDS_MAX || total >= WKIM_REACTIONS_MAX ||
                   own >= WKIM_REACTIONS_PER_USER_MAX)
@@ -360,19 +364,20 @@ static int apply_read_mark(struct change *x)
     const uint64_t seq = x->u.seq < x->ch->last_seq ? x->u.seq : x->ch->last_seq;
     struct wk_key k;
     const wkim_slice key = im_key_with_name(&k, &x->u.key, x->u.uid);
+    struct im_receipt_row row;
     int rc = x->u.flags & IM_UPDATE_MEMBER ? 1 : apply_is_member(x->is, x->ch, x->u.uid);
 
     if (rc <= 0)
         return rc < 0 ? rc : IM_UPDATE_NO_ACCESS;
     rc = apply_get(x, IM_TABLE_RECEIPT, key, &x->stored);
-    struct wk_cursor old = wk_cursor(wk_buf_slice(&x->stored));
-    if (rc < 0 || seq <= wk_cursor_u64(&old))
+    (void)im_receipt_row_decode(&row, wk_buf_slice(&x->stored)); /* no row gives zeros */
+    if (rc < 0 || seq <= row.seq)
         return rc < 0 ? rc : WKIM_OK;
-    uint64_t revision = wk_cursor_u64(&old);
+    row.seq = seq;
     apply_announce(x, (struct im_announcement){ .seq = seq, .kind = WKIM_CHANGE_READ });
-    rc = im_revision_advance(x->is, x->txn, &x->u.key, seq, x->u.uid, x->u.now_ms, &revision);
-    const uint64_t value[] = { htobe64(seq), htobe64(revision) };
-    wk_row_put(x->txn, x->slot, IM_TABLE_RECEIPT, key, wk_slice(value, sizeof(value)));
+    rc = im_revision_advance(x->is, x->txn, &x->u.key, seq, x->u.uid, x->u.now_ms, &row.revision);
+    im_receipt_row_encode(apply_scratch(x), &row);
+    wk_row_put(x->txn, x->slot, IM_TABLE_RECEIPT, key, wk_buf_slice(&x->scratch));
     x->effective = true;
     IM_CHANGED(x->is, x->txn, .kind = IM_CHANGE_READ, .channel = x->u.key, .uid = x->u.uid);
     return rc;

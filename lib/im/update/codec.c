@@ -59,26 +59,21 @@ bool im_update_is_late(const struct im_update *u, const struct wk_record *messag
            u->now_ms - message->timestamp_ms > u->window_ms;
 }
 
-struct im_update_row im_update_row_decode(wkim_slice row)
-{
-    struct wk_cursor c = wk_cursor(row);
-    struct im_update_row out = { .revision = wk_cursor_u64(&c) };
-
-    out.counts = wk_cursor_str(&c);
-    out.edits = wk_cursor_rest(&c);
-    return out;
-}
-
 int im_update_of_row(struct im_update *out, uint8_t table, wkim_slice key, wkim_slice value)
 {
     struct wk_cursor k = wk_cursor(key), v = wk_cursor(value);
+    struct im_receipt_row receipt;
 
     *out = (struct im_update){ .flags = IM_UPDATE_ON };
     im_channel_key_decode(&k, &out->key);
-    out->seq = wk_cursor_u64(table == IM_TABLE_REACTION ? &k : &v);
-    if (table == IM_TABLE_REACTION)
+    if (table == IM_TABLE_REACTION) {
+        out->seq = wk_cursor_u64(&k);
         out->emoji = wk_cursor_str(&k);
-    out->now_ms = wk_cursor_u64(&v) / (table == IM_TABLE_REACTION ? 1 : 1000);
+        out->now_ms = wk_cursor_u64(&v);
+    } else if (im_receipt_row_take(&receipt, &v)) {
+        out->seq = receipt.seq;
+        out->now_ms = receipt.revision / 1000;
+    }
     out->uid = wk_cursor_rest(&k);
     return k.bad || v.bad ? WKIM_ECORRUPT : WKIM_OK;
 }

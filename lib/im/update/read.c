@@ -37,6 +37,14 @@ static uint64_t read_number(wkim_slice bytes)
     return wk_cursor_u64(&c);
 }
 
+static struct im_update_row read_update_row(wkim_slice bytes)
+{
+    struct im_update_row row;
+
+    (void)im_update_row_decode(&row, bytes); /* no row gives zeros */
+    return row;
+}
+
 static int read_first_seq(const struct reading *r, uint64_t *out)
 {
     struct wk_row_channel row = { 0 };
@@ -120,16 +128,16 @@ static int read_spellings(struct reading *r, uint64_t seq, wkim_slice counts, wk
     return rc == WKIM_OK ? 1 : rc;
 }
 
-static int read_counts(struct reading *r, wkim_slice key, wkim_slice row)
+static int read_counts(struct reading *r, uint64_t seq, wkim_slice row)
 {
-    const wkim_slice counts = im_update_row_decode(row).counts;
+    const wkim_slice counts = read_update_row(row).counts;
     struct wk_cursor c = wk_cursor(counts);
-    const uint64_t seq = read_number(key);
+    struct im_reaction_count listed;
     struct wk_key k;
 
-    while (seq >= r->first_seq && wk_cursor_left(&c) && !c.bad) {
-        const wkim_slice emoji = wk_cursor_str(&c);
-        const uint64_t count = wk_cursor_u32(&c);
+    while (seq >= r->first_seq && im_reaction_count_next(&listed, &c)) {
+        const wkim_slice emoji = listed.emoji;
+        const uint64_t count = listed.count;
         const int merged = read_spellings(r, seq, counts, emoji);
         if (merged < 0)
             return merged;
@@ -146,10 +154,14 @@ static int read_counts(struct reading *r, wkim_slice key, wkim_slice row)
     return r->items.n > IM_PAGE_BYTES_MAX ? WKIM_ETOOBIG : WKIM_OK;
 }
 
+static int read_row_counts(struct reading *r, wkim_slice key, wkim_slice row)
+{
+    return read_counts(r, read_number(key), row);
+}
+
 int im_reactions_read(struct im_slot *is, const struct wk_channel_key *key, uint64_t seq,
                       wkim_slice uid, struct wk_buf *items)
 {
-    const uint64_t number = htobe64(seq);
     struct reading r = { .is = is,
                          .store = wk_slot_store(is->slot),
                          .slot = wk_slot_id(is->slot),
@@ -159,7 +171,7 @@ int im_reactions_read(struct im_slot *is, const struct wk_channel_key *key, uint
     int rc = wk_row_get(r.store, r.slot, IM_TABLE_UPDATE, im_key_with_number(&k, key, seq), &r.row);
 
     if (rc == WKIM_OK)
-        rc = read_counts(&r, wk_slice(&number, sizeof(number)), wk_buf_slice(&r.row));
+        rc = read_counts(&r, seq, wk_buf_slice(&r.row));
     *items = r.items;
     wk_buf_fini(&r.row);
     wk_buf_fini(&r.scratch);
@@ -187,7 +199,7 @@ static int read_reactors(struct reading *r, uint64_t seq)
     if (rc != WKIM_OK)
         return rc == WKIM_ENOTFOUND ? WKIM_OK : rc;
     rc = im_reactors_load(&all, r->is, &r->u.key, seq,
-                          im_update_row_decode(wk_buf_slice(&r->row)).counts, r->u.emoji);
+                          read_update_row(wk_buf_slice(&r->row)).counts, r->u.emoji);
     for (size_t i = 0; i < all.n && !r->more; i++)
         if (wk_slice_cmp(all.uids[i], r->u.after_uid) > 0)
             r->more = read_user(r, all.uids[i], WK_LIT(""));
@@ -195,7 +207,7 @@ static int read_reactors(struct reading *r, uint64_t seq)
     return rc;
 }
 
-static int read_receipt(struct reading *r, wkim_slice uid, wkim_slice value)
+static int read_position(struct reading *r, wkim_slice uid, uint64_t seq)
 {
     const struct im_update_view *view = r->call->mark;
 
@@ -206,8 +218,16 @@ static int read_receipt(struct reading *r, wkim_slice uid, wkim_slice value)
         !wk_slice_eq(im_key_id(&r->u.key).uids[0], uid))
         return 0;
     r->found++;
-    im_row_a(&r->items, uid, IM_ITEM_RECEIPT, read_number(value), 0);
+    im_row_a(&r->items, uid, IM_ITEM_RECEIPT, seq, 0);
     return 0;
+}
+
+static int read_receipt(struct reading *r, wkim_slice uid, wkim_slice value)
+{
+    struct im_receipt_row row;
+
+    (void)im_receipt_row_decode(&row, value);
+    return read_position(r, uid, row.seq);
 }
 
 static int read_trim(struct reading *r)
@@ -228,7 +248,7 @@ static int read_removal(struct reading *r, uint64_t seq)
     struct wk_key k;
     const int rc = wk_row_get(r->store, r->slot, IM_TABLE_UPDATE,
                               im_key_with_number(&k, &r->u.key, seq), &r->row);
-    const wkim_slice kind = im_update_row_decode(wk_buf_slice(&r->row)).edits;
+    const wkim_slice kind = read_update_row(wk_buf_slice(&r->row)).edits;
 
     if (rc != WKIM_OK || kind.n != 1 || seq < r->first_seq)
         return rc;
@@ -238,10 +258,9 @@ static int read_removal(struct reading *r, uint64_t seq)
     return WKIM_OK;
 }
 
-static int read_message(struct reading *r, wkim_slice entry)
+static int read_message(struct reading *r, uint64_t seq)
 {
     const bool reactions = r->u.flags & IM_UPDATE_WITH_REACTIONS;
-    const uint64_t seq = read_number(entry);
     struct wk_record m;
     struct wk_key k;
 
@@ -265,12 +284,13 @@ static int read_message(struct reading *r, wkim_slice entry)
     wk_buf_clear(&r->row);
     rc = wk_row_get(r->store, r->slot, IM_TABLE_UPDATE, im_key_with_number(&k, &r->u.key, seq),
                     &r->row);
-    return rc == WKIM_OK ? read_counts(r, entry, wk_buf_slice(&r->row)) : rc;
+    return rc == WKIM_OK ? read_counts(r, seq, wk_buf_slice(&r->row)) : rc;
 }
 
-static int read_change(struct reading *r, wkim_slice key, wkim_slice entry)
+static int read_change(struct reading *r, wkim_slice key, wkim_slice value)
 {
     const size_t bytes = r->call->out.n;
+    struct im_revision_entry entry;
     (void)key;
 
     if (r->found >= r->u.page_size || bytes >= PAGE_BYTES || bytes >= im_page_room(r->call) ||
@@ -278,11 +298,10 @@ static int read_change(struct reading *r, wkim_slice key, wkim_slice entry)
         return 1;
     if (r->u.include & IM_INCLUDE_REACTORS && r->items.n >= REACTORS_BYTES)
         return 1;
-    if (entry.n > 8)
-        return r->u.flags & IM_UPDATE_WITH_RECEIPTS
-                   ? read_receipt(r, wk_slice(entry.p + 8, entry.n - 8), entry)
-                   : 0;
-    const int rc = read_message(r, entry);
+    (void)im_revision_entry_decode(&entry, value);
+    if (entry.uid.n)
+        return r->u.flags & IM_UPDATE_WITH_RECEIPTS ? read_position(r, entry.uid, entry.seq) : 0;
+    const int rc = read_message(r, entry.seq);
     return rc == WKIM_ENOTFOUND ? WKIM_OK : rc;
 }
 
@@ -365,7 +384,7 @@ static int read_run(struct reading *r)
     if (r->call->op == IM_REACTION_COUNTS) {
         r->last = u->last_seq;
         return read_scan(r, IM_TABLE_UPDATE, channel, im_key_with_number(&from, &u->key, u->seq),
-                         read_counts, NULL);
+                         read_row_counts, NULL);
     }
     return read_reactors(r, found_seq);
 }

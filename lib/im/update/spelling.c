@@ -3,6 +3,7 @@
 #include <stdlib.h>
 
 #include "im/channel/revision.h"
+#include "im/channel/revision_rows.h"
 
 #define SELECTOR_BYTES 3
 
@@ -27,12 +28,11 @@ static bool spelling_same(wkim_slice a, wkim_slice b)
 
 wkim_slice im_spelling_next(struct wk_cursor *counts, wkim_slice emoji)
 {
-    while (wk_cursor_left(counts) && !counts->bad) {
-        const wkim_slice listed = wk_cursor_str(counts);
+    struct im_reaction_count listed;
 
-        (void)wk_cursor_u32(counts);
-        if (spelling_same(listed, emoji))
-            return listed;
+    while (im_reaction_count_next(&listed, counts)) {
+        if (spelling_same(listed.emoji, emoji))
+            return listed.emoji;
     }
     return wk_slice(NULL, 0);
 }

@@ -3,6 +3,7 @@
 #ifndef WK_IM_UPDATE_UPDATE_H
 #define WK_IM_UPDATE_UPDATE_H
 #include <wkim/update.h>
+#include "im/channel/revision_rows.h"
 #include "im/internal.h"
 
 enum im_update_flag {
@@ -41,10 +42,10 @@ IM_REQUEST(im_update, IM_UPDATE_FIELDS)
 /* With that one, for a chat: each IM_ITEM_REACTION is followed by an IM_ITEM_USER for each user. */
 #define IM_INCLUDE_REACTORS (UINT64_C(1) << 33)
 
-/* A row of IM_TABLE_UPDATE. */
-struct im_update_row {
-    uint64_t revision;
-    wkim_slice counts, edits;
+/* An item of im_update_row.edits. */
+struct im_recent_edit {
+    wkim_slice id, request; /* digests */
+    uint64_t version, updated_ms;
 };
 
 /* In number[1] of a failed call; the numbers travel between nodes. */
@@ -85,7 +86,6 @@ enum im_update_item {
 bool im_update_cursor_parse(wkim_slice text, uint64_t words[2]); /* words must be zeros */
 int im_update_parse(struct im_update *out, wkim_slice in);       /* decodes and checks lengths */
 bool im_update_is_late(const struct im_update *u, const struct wk_record *message); /* window_ms */
-struct im_update_row im_update_row_decode(wkim_slice row); /* borrows; empty gives zeros */
 /* The request that recreates a row of IM_TABLE_REACTION or IM_TABLE_RECEIPT; WKIM_ECORRUPT. */
 int im_update_of_row(struct im_update *out, uint8_t table, wkim_slice key, wkim_slice value);
 /* Sets the call's code from a result: WKIM_OK, a negative error or an im_update_refusal. */
@@ -95,6 +95,7 @@ const char *im_update_refusal_name(uint64_t refusal); /* NULL: it is none */
 enum wk_call_result im_update_handle(struct im_slot *is, struct wk_call *c);
 /* apply.c.  With op IM_IMPORT it enters an imported, edited message into the index. */
 int im_update_apply(struct im_slot *is, struct wk_txn *txn, const struct im_command *cmd);
+bool im_recent_edit_take(struct im_recent_edit *out, struct wk_cursor *c); /* Any thread */
 /* read.c, on a reader thread.  c->mark is the view. */
 struct im_update_view {
     uint64_t first_seq;             /* earlier messages are hidden */

@@ -1,9 +1,9 @@
 /* Which plugins a uid is bound to: rows in the slot of the uid, (uid, plugin_no) -> time.  Every
  * command writes without reading, so that the rows do not depend on what shared a batch. */
 #include "im/user/user.h"
+#include "im/user_rows.h"
 
 #define ROWS_MAX 1000 /* answered by one slot */
-#define FORMAT 1
 
 static void plugin_row_key(struct wk_buf *k, wkim_slice uid, wkim_slice plugin_no)
 {
@@ -19,13 +19,12 @@ int im_plugin_bind_apply(struct im_slot *is, struct wk_txn *txn, const struct im
     wkim_slice uid = wk_cursor_str(&c);
     uint8_t kind = wk_cursor_u8(&c);
     wkim_slice plugin_no = wk_cursor_str(&c);
-    uint64_t now_ms = wk_cursor_u64(&c);
+    struct im_binding_row binding = { .format = IM_BINDING_FORMAT, .bound_ms = wk_cursor_u64(&c) };
 
     if (c.bad || !wk_uid_fits(uid) || plugin_no.n > WK_PLUGIN_NO_BYTES_MAX)
         return WKIM_EPROTO;
     plugin_row_key(&key, uid, plugin_no);
-    wk_buf_u8(&row, FORMAT);
-    wk_buf_u64(&row, now_ms);
+    im_binding_row_encode(&row, &binding);
     if (kind == IM_PLUGIN_SET) { /* in place of everything that this uid has */
         struct wk_buf all = WK_BUF_INIT;
         plugin_row_key(&all, uid, wk_slice(NULL, 0));
@@ -55,16 +54,16 @@ static int plugin_found(void *arg, wkim_slice key, wkim_slice value)
     struct list *l = arg;
     struct wk_cursor k = wk_cursor(key), v = wk_cursor(value);
     wkim_slice uid = wk_cursor_str16(&k), plugin_no = wk_cursor_rest(&k);
+    struct im_binding_row row;
 
-    if (k.bad || wk_cursor_u8(&v) != FORMAT)
+    if (k.bad || !im_binding_row_take(&row, &v) || row.format != IM_BINDING_FORMAT)
         return WKIM_ECORRUPT;
-    uint64_t ms = wk_cursor_u64(&v);
     if (l->plugin_no.n && !wk_slice_eq(l->plugin_no, plugin_no))
         return 0;
     if (l->n++ == ROWS_MAX)
         return 1;
-    im_row_a(l->out, uid, ms, 0, 0);
-    im_row_a(l->out, plugin_no, ms, 0, 0);
+    im_row_a(l->out, uid, row.bound_ms, 0, 0);
+    im_row_a(l->out, plugin_no, row.bound_ms, 0, 0);
     return 0;
 }
 

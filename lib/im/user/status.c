@@ -10,6 +10,7 @@
  * Back-ends believe the counts of the last string.  So they are taken when a command is proposed,
  * each time: its place in the log is its place among the strings. */
 #include "im/user/user.h"
+#include "im/queue_rows.h"
 #include "base/be64.h"
 #include "im/refusal.h"
 #include "im/user/noted.h"
@@ -122,8 +123,7 @@ int im_status_apply(struct im_slot *is, struct wk_txn *txn, const struct im_comm
         return WKIM_OK;
     im_noted_put_key(&key, e.uid, e.node, e.conn);
     int rc = key.oom ? WKIM_ENOMEM : status_is_noted(is, wk_buf_slice(&key), &noted);
-    wk_buf_u64(&row, e.now_ms);
-    wk_buf_bytes(&row, e.uid.p, e.uid.n);
+    im_queued_text_encode(&row, &(struct im_queued_text){ .now_ms = e.now_ms, .text = e.uid });
     wk_buf_printf(&row, "-%u-%u-%llu-%llu-%llu", e.flag, e.online, (unsigned long long)e.conn,
                   (unsigned long long)e.device_count, (unsigned long long)e.user_count);
     if (rc == WKIM_OK && row.oom)

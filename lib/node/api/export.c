@@ -15,6 +15,7 @@
 #include "im/report_requests.h"
 #include "im/skipped.h"
 #include "im/update/update.h"
+#include "im/user_rows.h"
 #include "node/data.h"
 #include "store/browse.h"
 #include "store/sent.h"
@@ -394,11 +395,13 @@ static int export_binding(void *arg, const struct wk_browse_row *at)
     struct exporting *e = arg;
     struct wk_cursor k = wk_cursor(at->key), v = wk_cursor(at->u.record);
     struct wk_item item = { .kind = WK_ITEM_PLUGIN_USER, .uid = wk_cursor_str16(&k) };
-    const uint8_t format = wk_cursor_u8(&v);
+    struct im_binding_row row;
 
+    if (k.bad || !im_binding_row_take(&row, &v) || row.format != IM_BINDING_FORMAT)
+        return WKIM_ECORRUPT;
     item.plugin_no = wk_cursor_rest(&k);
-    item.created_ms = item.updated_ms = wk_cursor_u64(&v);
-    return k.bad || v.bad || format != 1 ? WKIM_ECORRUPT : export_put(e, &item);
+    item.created_ms = item.updated_ms = row.bound_ms;
+    return export_put(e, &item);
 }
 
 static int export_push_devices(void *arg, const struct wk_browse_row *at)

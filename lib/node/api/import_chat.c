@@ -148,8 +148,9 @@ static int chat_judge_hole(void *arg, wkim_slice key, wkim_slice value)
     wk_buf_clear(row);
     const int rc = chat_unless_absent(wk_row_get(j->p->i->node->store, j->c->slot, IM_TABLE_UPDATE,
                                                  im_key_with_number(&k, &channel, seq), row));
-    const wkim_slice kind = im_update_row_decode(wk_buf_slice(row)).edits;
-    if (rc != WKIM_OK || (kind.n == 1 && kind.p[0] == WKIM_CHANGE_EXPIRED))
+    struct im_update_row update;
+    (void)im_update_row_decode(&update, wk_buf_slice(row));
+    if (rc != WKIM_OK || (update.edits.n == 1 && update.edits.p[0] == WKIM_CHANGE_EXPIRED))
         return rc;
     return chat_refuse(j, "a message was deleted here, and the export might bring it back",
                        WK_LIT(""));

@@ -350,6 +350,8 @@ bool wk_cluster_is_apart(const struct wk_cluster *c);
 bool wk_cluster_linked(const struct wk_cluster *c, uint16_t node); /* any thread */
 /* When a link to the node last went, by the wall clock; 0: never.  Any thread */
 uint64_t wk_cluster_link_lost_ms(const struct wk_cluster *c, uint16_t node);
+/* When the latest link to the node came, by the shards' clock; 0: never.  Any thread */
+uint64_t wk_cluster_link_made_ms(const struct wk_cluster *c, uint16_t node);
 uint64_t wk_cluster_request_ms(const struct wk_cluster *c); /* options.request_ms, or its default */
 /* The number of the link; 0: there is none, or the node is a stranger.  Any thread */
 uint32_t wk_cluster_member_link(const struct wk_cluster *c, uint16_t node);

@@ -40,7 +40,7 @@ struct wk_wire {
     wk_wire_watcher watcher;
     struct wk_wire_events told;
     _Atomic uint32_t links[WK_NODES_MAX]; /* their numbers; 0: there is none */
-    _Atomic uint64_t lost_ms[WK_NODES_MAX];
+    _Atomic uint64_t lost_ms[WK_NODES_MAX], made_ms[WK_NODES_MAX];
     _Atomic uint8_t standing[WK_NODES_MAX]; /* enum wk_standing */
     uint32_t n_shards;
     struct wire_shard per[];
@@ -156,6 +156,8 @@ static void wire_link_changed(struct wk_shard *s, struct wire_shard *p, uint16_t
     p->links[node] = link;
     for (unsigned i = 0; p->to[node] && i < WK_LINK_CLASSES; i++)
         wk_buf_clear(&p->to[node]->frame[i]);
+    if (link)
+        atomic_store(&p->wire->made_ms[node], s->now_ms);
     if (old) {
         atomic_store(&p->wire->lost_ms[node], s->wall_ms);
         p->wire->told.lost(p->wire->cluster, s, node);
@@ -246,6 +248,11 @@ bool wk_cluster_is_outdated(const struct wk_cluster *cl)
 uint64_t wk_cluster_link_lost_ms(const struct wk_cluster *cl, uint16_t node)
 {
     return cl->wire ? atomic_load(&cl->wire->lost_ms[node]) : 0;
+}
+
+uint64_t wk_cluster_link_made_ms(const struct wk_cluster *cl, uint16_t node)
+{
+    return cl->wire ? atomic_load(&cl->wire->made_ms[node]) : 0;
 }
 
 bool wk_cluster_linked(const struct wk_cluster *cl, uint16_t node)

@@ -121,6 +121,20 @@ static void leader_view_fini(struct view *v)
     wk_free(v->slots);
 }
 
+/* Pulses go only to the leader, so a new one has yet to hear nodes that have run all along.
+ * Returns whether there are such nodes. */
+static bool leader_excuse_unheard(const struct wk_control *k, const struct wk_members *m,
+                                  struct view *v)
+{
+    const bool is_new = k->home->now_ms - k->leads_ms < WK_CONTROL_SILENT_MS;
+    bool any = false;
+
+    for (uint32_t i = 0; is_new && i < m->n_nodes; i++)
+        if (!v->nodes[i].answers && wk_cluster_member_link(k->cluster, m->nodes[i].id))
+            any = v->nodes[i].answers = true;
+    return any;
+}
+
 /* Leaders of slots serve before they report, and people ask for what is served. */
 static void leader_note(struct wk_control *k, const struct wk_members *m, struct view *v)
 {
@@ -135,6 +149,7 @@ static void leader_note(struct wk_control *k, const struct wk_members *m, struct
     v->v.changing += k->planning;
     v->v.planning = k->planning;
     wk_control_sum_changes(k, &v->v);
+    v->v.planning |= leader_excuse_unheard(k, m, v); /* The list stays nonempty. */
     wk_members_waits(m, &v->v, &list);
     wk_control_note(k, &list);
 }

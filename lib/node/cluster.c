@@ -7,6 +7,7 @@
 #include "members/note.h"
 #include "node/discovery.h"
 #include "node/data.h"
+#include "node/health/notes.h"
 #include "node/recovery/given_up.h"
 #include "node/peers/level.h"
 #include "node/links.h"
@@ -248,13 +249,13 @@ static void cluster_warnings(const wkim_node *n, const struct wk_members *m, str
 }
 
 /* An empty node that is refused would otherwise ask for members that already run. */
-static void cluster_control(wkim_node *n, struct wk_buf *out)
+static void cluster_control(wkim_node *n, const struct wk_status *s, struct wk_buf *out)
 {
     char text[512];
 
     if (wk_control_wait(n->control).kind != WK_CONTROL_WAITS_FOR_NODES ||
         !wk_node_is_refused(n, text, sizeof(text))) {
-        wk_control_waits(n->control, out);
+        wk_notes_reconcile(n, s, out);
         return;
     }
     wk_buf_printf(out, "{\"key\":\"joining_refused\",\"text\":\"");
@@ -262,11 +263,13 @@ static void cluster_control(wkim_node *n, struct wk_buf *out)
     wk_buf_printf(out, "\"}");
 }
 
-static void cluster_waits(wkim_node *n, const struct wk_members *m, struct wk_buf *out)
+static void cluster_waits(wkim_node *n, const struct wk_status *s, struct wk_buf *out)
 {
+    const struct wk_members *m = &s->members;
+
     wk_buf_u8(out, '[');
     if (n->control && !out->oom) {
-        cluster_control(n, out);
+        cluster_control(n, s, out);
         if (!out->oom)
             wk_node_recovery_wait(n, cluster_comma(out), out);
         cluster_pending(n, m, out);
@@ -281,17 +284,25 @@ static void cluster_waits(wkim_node *n, const struct wk_members *m, struct wk_bu
     wk_buf_u8(out, ']');
 }
 
-json_t *wk_node_waits(wkim_node *n)
+json_t *wk_node_waits_beside(wkim_node *n, const struct wk_status *s)
 {
     struct wk_buf b = WK_BUF_INIT;
-    struct wk_members m;
 
-    if (wk_node_document(n, &m) != WKIM_OK)
-        return NULL;
-    cluster_waits(n, &m, &b);
+    cluster_waits(n, s, &b);
     json_t *waits = b.oom ? NULL : json_loadb((const char *)b.p, b.n, 0, NULL);
-    wk_members_fini(&m);
     wk_buf_fini(&b);
+    return waits;
+}
+
+json_t *wk_node_waits(wkim_node *n)
+{
+    struct wk_status *s;
+
+    if (wk_node_status(n, &s) != WKIM_OK)
+        return NULL;
+    json_t *waits = wk_node_waits_beside(n, s);
+
+    wk_status_free(s);
     return waits;
 }
 
@@ -328,7 +339,7 @@ int wkim_node_cluster(wkim_node *n, char **out)
     wk_node_replication_json(n, &s->members, &b);
     cluster_warnings(n, &s->members, &b);
     wk_buf_printf(&b, ",\"waits\":");
-    cluster_waits(n, &s->members, &b);
+    cluster_waits(n, s, &b);
     wk_buf_bytes(&b, "}", sizeof("}"));
     wk_status_free(s);
     if (b.oom) {

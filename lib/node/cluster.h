@@ -16,6 +16,8 @@ int wk_node_status(wkim_node *n, struct wk_status **out);
 /* The array `waits` of wkim_node_cluster; owned, NULL after a failure.  It stays JSON because the
  * controller, which may run another release, sends most of it as such. */
 json_t *wk_node_waits(wkim_node *n);
+/* The same for an answer that also shows this status. */
+json_t *wk_node_waits_beside(wkim_node *n, const struct wk_status *s);
 /* The same as one line; empty if the node knows of nothing. */
 void wk_node_describe_waits(wkim_node *n, char *out, size_t cap);
 #endif

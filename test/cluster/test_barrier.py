@@ -105,6 +105,32 @@ class Barrier(three.Running, unittest.TestCase):
             self.assertEqual(trimming.lengths(node), [3] * trimming.SLOTS)
         trimming.await_lengths(node, 1)
 
+    def test_no_answer_during_a_start_contradicts_itself(self) -> None:
+        cluster = self.serve({**OPTIONS, "cluster": {"slotCount": 40}}, start=False)  # Not all slots fit into `waits`.
+
+        def has_settled(node: srv.Server) -> bool:
+            try:
+                code, status = node.call("GET", "/cluster/status")
+            except ConnectionError:
+                return False
+            if code != 200:
+                return False
+            led = {slot["id"] for slot in status["slots"] if slot["leader"]}
+            linked = {other["id"] for other in status["nodes"] if other["linked"]}
+            for wait in status["waits"]:
+                if ((wait["key"] == "slot_leaderless" and wait["slot"] in led)
+                        or (wait["key"] == "controller_leaderless" and status["controller"])
+                        or (wait["key"] == "node_silent" and wait["node"] in linked and srv.TIMED)):
+                    raise RuntimeError(wait, status)
+            return status["ready"] and not status["waits"]
+
+        for _ in "founding", "restart":
+            for node in cluster.nodes:
+                node.launch()
+            srv.wait_for(lambda: [has_settled(node) for node in cluster.nodes] == [True] * 3, 120)
+            for node in cluster.nodes:
+                node.kill()
+
     def test_a_node_that_has_served_is_not_said_to_have_just_started(self) -> None:
         first, second, _ = self.serve(OPTIONS).settle().nodes
         self.assertEqual(second.call("GET", "/readyz")[0], 200)

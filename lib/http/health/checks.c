@@ -530,7 +530,7 @@ static void checks_backup(const wkim_node *n, long long id, json_t *list)
 void wk_check_node(struct wk_monitor *m, const struct wk_status *s, const json_t *report,
                    json_t *list)
 {
-    json_t *waits = wk_node_waits(m->http->node);
+    json_t *waits = wk_node_waits_beside(m->http->node, s);
     const char *unready = wk_doc_str(report, "reason");
     const struct wk_verify_status found = wk_verify_status(m->http->node->cluster);
     const enum wk_problem_kind damaged =

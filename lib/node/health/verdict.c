@@ -328,7 +328,7 @@ static bool verdict_covers(const wkim_node *n, const struct wk_status *s,
 
 void wk_check_cluster(wkim_node *n, const struct wk_status *s, json_t *list)
 {
-    json_t *waits = wk_node_waits(n);
+    json_t *waits = wk_node_waits_beside(n, s);
     struct wk_survey_faults faults;
 
     wk_survey_faults(n->cluster, &faults);

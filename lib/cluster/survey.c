@@ -5,6 +5,7 @@
 #include <sys/param.h>
 
 #include "base/cursor.h"
+#include "base/hold.h"
 #include "base/mem.h"
 #include "cluster/internal.h"
 #include "cluster/path.h"
@@ -49,6 +50,7 @@ struct wk_survey {
     uint64_t sampled_ms, late_ms; /* the latter: of the worst tick since */
     uint32_t samples, peers;
     bool stalled; /* before the last tick */
+    bool held;    /* by a test: samples are taken and reported, but not judged */
     uint16_t self;
     struct wk_report own, *reports[WK_NODES_MAX];
     uint8_t missing_ticks[WK_NODES_MAX]; /* others reach the node, and this one cannot connect */
@@ -238,11 +240,11 @@ static void survey_paths(struct wk_survey *s)
         const bool turn = s->self < node && (s->samples + node) % MAX(s->peers, FULL_SIZE_S) == 0;
         const struct wk_path_sample got = wk_path_sample(c, node, turn || wk_slow_is_doubted(path));
 
-        if (got.lost)
+        if (got.lost && !s->held)
             wk_slow_lose(path);
         if (got.restarted || wk_cluster_standing(c, node) == WK_STANDING_REMOVED)
             *path = (struct wk_slow){ 0 };
-        else if (got.late_us)
+        else if (got.late_us && !s->held)
             survey_judge_path(s, node, got.late_us);
         if (got.late_us && (!s->own.path_us || got.late_us < s->own.path_us))
             s->own.path_us = got.late_us;
@@ -491,7 +493,7 @@ static void survey_sample(struct wk_survey *s, enum wk_resource r)
     const uint32_t us =
         wk_vitals_sample(s->cluster, r, r == WK_RESOURCE_SYNC ? best_us : s->best.wait_us);
 
-    if (s->own.us[r] && (r != WK_RESOURCE_SYNC || s->own.sync_age_s == 0))
+    if (!s->held && s->own.us[r] && (r != WK_RESOURCE_SYNC || s->own.sync_age_s == 0))
         survey_judge(s, r, peers_us);
     if (us || r != WK_RESOURCE_SYNC)
         s->own.us[r] = us;
@@ -698,6 +700,7 @@ static void survey_tick(struct wk_timer *t)
     survey_find_hung(s);
     survey_find_best(s);
     if (due) {
+        s->held = wk_is_held("health");
         survey_resources(s);
         s->sampled_ms = now_ms;
         s->stalled = late_ms >= SAMPLE_MS;

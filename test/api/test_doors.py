@@ -26,7 +26,8 @@ class Case(srv.Running, unittest.TestCase):
         return super().serve(srv.merged({"cluster": {"slotCount": 2}}, options or {}), preset={}, **more)
 
     def reasons(self, server, key):
-        status, health = server.call("GET", "/cluster/health")
+        with server.hold("health"):
+            status, health = server.call("GET", "/cluster/health")
         self.assertEqual((status, health["verdict"]), (200, "healthy"), health)
         return [reason for reason in health["reasons"] if reason["key"] == key]
 

@@ -4,9 +4,10 @@ import threading
 import unittest
 from typing import Any
 
+import gray
 import three
 import trimming
-from failures import command
+from failures import command, faults
 from three import srv
 
 OPTIONS = {"cluster": {"slotCount": 6}, "search": {"on": False}}
@@ -104,6 +105,25 @@ class Barrier(three.Running, unittest.TestCase):
             node.start().settle()  # A new leader begins with a pass.
             self.assertEqual(trimming.lengths(node), [3] * trimming.SLOTS)
         trimming.await_lengths(node, 1)
+
+    def test_a_slow_disk_is_not_judged_while_health_is_held(self) -> None:
+        cluster = self.serve(OPTIONS, start=False)
+        first, _, slow = cluster.nodes
+        disk = faults(slow)
+        self.addCleanup(disk.end)
+
+        def problems_under_traffic() -> set[tuple[str, int | None]]:
+            first.post("/message/send", {"from_uid": "ann", "channel_id": "bob", "channel_type": 1, "payload": "aGk="})
+            return {(reason["key"], reason.get("node")) for reason in gray.reasons(first)}
+
+        with cluster.hold("health"):
+            cluster.start().settle()
+            disk.set("log", "sync", delay_ms=800)
+            seen: set[tuple[str, int | None]] = set()
+            # These syncs last for nine samples, and five would make the disk slow.
+            srv.wait_for(lambda: seen.update(problems_under_traffic()) or disk.met("log", "sync") > 12, 120)
+            self.assertEqual([key for key, _ in seen if key in ("disk_slow", "acks_slow")], [])
+        srv.wait_for(lambda: ("disk_slow", 1003) in problems_under_traffic(), 120)
 
     def test_no_answer_during_a_start_contradicts_itself(self) -> None:
         cluster = self.serve({**OPTIONS, "cluster": {"slotCount": 40}}, start=False)  # Not all slots fit into `waits`.

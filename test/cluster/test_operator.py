@@ -26,8 +26,9 @@ def reasons(admin):
 
 class Cluster(three.Running, unittest.TestCase):
     def test_overview_explains_hanging_and_killed_nodes(self):
-        cluster = self.serve(SMALL)
-        admin = Manager(cluster.nodes[:1], "admin")
+        cluster = self.serve(SMALL, start=False)
+        self.enterContext(cluster.hold("health"))
+        admin = Manager(cluster.start().nodes[:1], "admin")
         for i, node in enumerate(cluster.nodes):
             client = wkproto.login(node.tcp, f"u{i}")
             self.addCleanup(client.close)

@@ -200,6 +200,20 @@ class Life(srv.Running, unittest.TestCase):
 
 
 class InFolder(Life):
+    def test_held_deletion_runs_when_it_is_released(self) -> None:
+        self.start()
+        file = self.upload()
+        with self.server.hold("deletion"):
+            self.server.stop()  # A step that began before the hold has ended.
+            self.assertEqual(self.server.start().post("/file/delete", {"file_id": file})[0], 200)
+            for _ in range(2):
+                srv.wait_for(lambda: self.metric("wkim_files_deleting") == 1)  # The deleter has seen it.
+                self.assertEqual(self.server.stop(), 0)
+                self.server.start()
+            self.assertEqual((self.kept(), self.get(file)["state"]), ({file}, "deleting"))
+        self.await_kept(set())
+        srv.wait_for(lambda: self.get(file)["state"] == "deleted")
+
     def test_files_that_are_newer_than_a_backup_are_counted_hidden_and_deletable(self) -> None:
         said, counted = self.check_newer_files()
         self.assertEqual(("3 attachments (6 bytes) are newer" in said, counted), (True, 4))

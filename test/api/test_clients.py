@@ -30,7 +30,8 @@ class Clients(srv.Running, unittest.TestCase):
         self.assertIsNotNone(old.wait("CLOSED", 4 if srv.TIMED else 20))
         self.assertEqual(bob.say("ann", 1, "later")["messageSeq"], 2)   # the ghost was not stored
         self.assertEqual(new.wait("RECV")["plain"], b"later")
-        self.assertIsNone(bob.wait("RECV", 0.2))
+        self.assertEqual(new.say("bob", 1, "marker")["reasonCode"], 1)
+        self.assertEqual(bob.wait("RECV")["plain"], b"marker")
 
     def test_a_connect_right_behind_the_handshake_is_answered(self):
         server = self.serve()

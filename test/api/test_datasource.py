@@ -699,7 +699,7 @@ class Hostile(Base):
         server = self.node(datasource={"requestTimeout": "60s"})
         ann, bob = self.connect(server, "ann"), self.connect(server, "user-%07d" % (count - 1))
         ann.send("all", 2, "hello")
-        time.sleep(0.2)
+        self.asked("getSubscribers", 1)
         began = time.monotonic()
         self.assertEqual(self.reason(ann, "g"), SUCCESS)
         if srv.TIMED:
@@ -717,7 +717,7 @@ class Hostile(Base):
         ann = self.connect(server, "ann")
         for _ in range(50):
             ann.send("g", 2, "x")
-        time.sleep(0.3)             # any moment of the questions will do
+        self.asked("getSubscribers", 1)
         began = time.monotonic()
         self.assertEqual(server.stop(), 0)
         if srv.TIMED:

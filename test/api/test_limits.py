@@ -252,7 +252,8 @@ class Limits(Limited, unittest.TestCase):
             event = {"channel_id": "g", "channel_type": 2, "client_msg_no": "s1", "event_type": "stream.delta",
                      "payload": {"kind": "text", "delta": "hel"}}
             self.ok(server, "/message/event", dict(event, event_id="e1"))
-            time.sleep(1 if timeout else 4)
+            if not timeout:
+                time.sleep(4)
 
             def check():
                 message = self.ok(server, "/channel/messagesync", {

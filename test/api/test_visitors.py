@@ -5,6 +5,7 @@ usage: python3 test/api/test_visitors.py
 """
 import contextlib
 import json
+import re
 import select
 import signal
 import socket
@@ -350,9 +351,14 @@ class Visitors(Limited, unittest.TestCase):
             for uid in ("eve___vstr", "ann"):
                 self.connack(server, uid, token="t")[0].say("hall", 6, "x", expire=1)
             ask = {"login_uid": "ann", "enforce": False, "channel_id": "hall", "channel_type": 6, "limit": 10}
-            time.sleep(3 if retention else 1.1)                 # for a pass that must leave hers
-            self.assertEqual([m["from_uid"] for m in self.ok(server, "/channel/messagesync", ask)["messages"]],
-                             ["eve___vstr"])
+
+            def senders(server=server, ask=ask):
+                return [m["from_uid"] for m in self.ok(server, "/channel/messagesync", ask)["messages"]]
+            srv.wait_for(lambda: "ann" not in senders())        # the visitor's message is older
+            if retention:                                       # a pass that must leave hers
+                srv.wait_for(lambda server=server: re.search(
+                    r"^wkim_retention_removed_total\S* [1-9]", server.call("GET", "/metrics", port="manager")[1], re.M))
+            self.assertEqual(senders(), ["eve___vstr"])
 
     def test_a_visitor_may_not_use_the_number_of_another_sender(self):
         server = self.with_visitors()

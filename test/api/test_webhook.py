@@ -157,7 +157,10 @@ class Webhook(unittest.TestCase):
         s.send("f1", "f2", 1, "x")
         connect(s, "f1").close()
         self.assertTrue(wait_for(lambda: len(self.hook.entries()) == 2))
-        time.sleep(0.3)
+        s.settle()
+        # An event would still wait, or else it would have arrived.
+        for event in "msg.notify", "msg.offline":
+            self.assertEqual(s.metrics()['wkim_webhook_queue_depth{event="%s"}' % event], "0")
         self.assertEqual(self.hook.all("msg.notify") + self.hook.all("msg.offline"), [])
         self.assertRegex(self.hook.entries()[0], r"^f1-0-1-\d+-1-1$")
         self.assertRegex(self.hook.entries()[1], r"^f1-0-0-\d+-0-0$")
@@ -201,12 +204,12 @@ class Webhook(unittest.TestCase):
         key = 'wkim_webhook_queue_depth{event="msg.notify"}'
         self.assertTrue(wait_for(lambda: s.metrics()[key] == "0"))
         # Nothing is left: a further restart sends nothing again.
-        time.sleep(0.5)
         s.stop()
-        before = len(self.hook.all("msg.notify"))
+        before = len(self.hook.messages())
         s.start()
-        time.sleep(1)
-        self.assertEqual(len(self.hook.all("msg.notify")), before)
+        markers = [s.send(p[0], p[1], 1, "marker") for p in pairs]     # each follows what its slot has left
+        wait_for(lambda: set(markers) <= {m["message_id"] for m in self.hook.messages()} and s.metrics()[key] == "0")
+        self.assertEqual({m["message_id"] for m in self.hook.messages()[before:]}, set(markers))
 
     def test_an_outage_with_a_stop_and_start_loses_nothing(self):
         self.outage(signal.SIGTERM)

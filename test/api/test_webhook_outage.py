@@ -238,7 +238,8 @@ class Outage(srv.Running, unittest.TestCase):
 
     def test_nothing_is_lost_while_the_receiver_is_away(self):
         senders, visitors = self.start_load()
-        time.sleep(1)
+        for event in ("msg.notify", "msg.offline", "user.onlinestatus"):
+            srv.wait_for(lambda event=event: self.hook.accepted(event), what=event)
         began = time.monotonic()
         self.hook.away()
         time.sleep(self.seconds / 3)
@@ -269,7 +270,7 @@ class Outage(srv.Running, unittest.TestCase):
         srv.eventually(self.check_connections)  # the last ends may still be on their way into the queue
         self.check_deliveries()
         self.assertFalse(any(self.metrics("wkim_webhook_dropped_total").values()))
-        self.check_rest()
+        self.check_rest(senders)
 
     def check_messages(self, event, senders):
         first, order = {}, collections.defaultdict(list)
@@ -319,13 +320,26 @@ class Outage(srv.Running, unittest.TestCase):
         for event in ("msg.notify", "msg.offline", "user.onlinestatus"):
             self.assertTrue(any(n > 1 for (e, _), n in tries.items() if e == event), event)
 
-    def check_rest(self):
-        """What was removed stays removed."""
-        time.sleep(0.5)
+    def check_rest(self, senders):
+        """What was removed stays removed.  Markers follow the messages that a slot has left, and a stop sends the rest."""
+        self.wait_until_all_is_told()
         before = len(self.hook.requests)
         self.restart(kill=False)
-        time.sleep(1.5)
-        self.assertEqual(self.hook.requests[before:], [])
+        markers = set()
+        for s in senders:
+            status, answer = self.server.post("/message/send", {"from_uid": s.uid, "channel_id": s.channel,
+                                                                "channel_type": s.kind, "payload": "eA=="})
+            self.assertEqual(status, 200, answer)
+            markers |= {(event, answer["data"]["message_id"]) for event in ("msg.notify", "msg.offline")}
+
+        def told():
+            bodies = [(event, json.loads(body)) for event, _, body, _ in self.hook.requests[before:]]
+            return {(event, m if isinstance(m, str) else m["message_id"])
+                    for event, body in bodies for m in (body if isinstance(body, list) else [body])}
+        srv.wait_for(lambda: markers <= told(), what="the markers")
+        self.wait_until_all_is_told()
+        self.assertEqual(self.server.stop(), 0)
+        self.assertEqual(told(), markers)
 
 
 if __name__ == "__main__":

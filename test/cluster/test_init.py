@@ -11,7 +11,7 @@ from three import ROOT, srv
 START = """
 trap 'kill $pids; wait' EXIT
 for file; do "$SERVER" --strict-config --noStdout -c "$file" & pids="$pids $!"; done
-for file; do timeout 120 sh -c 'until "$SERVER" status -c "$0"; do sleep 0.3; done' "$file" || exit 1; done
+for file; do "$SERVER" status --wait --timeout 120 -c "$file" || exit 1; done
 curl -s -H "token: $(sed -n 's/^managerToken: //p' "$1")" --noproxy '*' 127.0.0.1:5001/cluster/status
 curl -s -o /dev/null -w 'anonymous=%{http_code}\n' --noproxy '*' 127.0.0.1:5001/route
 """

@@ -72,8 +72,10 @@ class Replicas(three.Running, unittest.TestCase):
                 figures = seen["replication"]
                 self.assertEqual((figures["survives_nodes"], figures["survives_zones"]),
                                  (node_failures, zone_failures), seen)
-                self.assertFalse(settled and seen["waits"])
         srv.eventually(check, 180)
+        if settled:     # The figures must also hold once the replicas have stopped moving.
+            nodes[0].settle(180)
+            srv.eventually(check, 180)
 
     @contextlib.contextmanager
     def nothing_is_lost(self, nodes):

@@ -102,11 +102,7 @@ class World:
         return call
 
     def settle(self):
-        def settled():
-            for node in self.nodes:
-                status = self.ok("/cluster/status", node=node)
-                assert status["ready"] and not status["waits"], status["waits"]
-        srv.eventually(settled, 120)
+        self.server.settle()
 
     def node_ids(self):
         return range(FIRST_ID, FIRST_ID + len(self.nodes))

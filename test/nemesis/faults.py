@@ -45,7 +45,7 @@ def damage(field):
     yield
     node.launch()
     field.cluster.wait()
-    field.whole()                               # a second damage before that would be one too many
+    field.settle()                              # a second damage before that would be one too many
 
 
 @fault
@@ -193,7 +193,7 @@ def grow(field):
     for _ in range(2):
         field.join()
     yield
-    field.spread()
+    field.settle()
     for node in field.rng.sample(field.nodes, 2):
         field.leave(node)
 

@@ -26,7 +26,7 @@ import people  # noqa: E402
 OPTIONS = {"cluster": {"slotCount": 16, "joinToken": "secret"}, "whitelistOffOfPerson": True, "limits": {"shards": 2},
            "retention": {"on": True, "maxAge": "30d", "scanInterval": "1s"},
            "managerToken": "boss"}      # who asks is on another host
-SPREAD_S, WHOLE_S = 90, 6           # slots move within this time; so long there is nothing to do
+SPREAD_S = 90                       # slots move within this time
 
 
 def number(node):
@@ -94,30 +94,10 @@ class Field:
         self.change(goes, "leave")
         return goes
 
-    def replicas(self):
-        """How many slots each node holds; no node may answer before it can."""
-        status, body = self.any().call("GET", "/cluster/status")
-        assert status == 200, body
-        return {n["id"]: n["replicas"] for n in body["nodes"]}
-
-    def whole(self):
-        """Until the cluster waits for nothing for a while: every slot has all its replicas.  What is wrong
-        with one is known to all some seconds after its node began."""
-        since = time.monotonic()
-
-        def check():
-            nonlocal since
-            status, body = self.any().call("GET", "/cluster/status")
-            if status != 200 or body["waits"]:
-                since = time.monotonic()
-            assert time.monotonic() > since + WHOLE_S, body
-        srv.eventually(check, SPREAD_S)
-
-    def spread(self):
-        def check():
-            held = self.replicas()
-            assert all(held.get(number(n)) for n in self.nodes), "a node gets no slots: %r" % held
-        srv.eventually(check, SPREAD_S)
+    def settle(self):
+        """Waits until the cluster is at rest: every slot has all its replicas, and every node has some."""
+        held = {n["id"]: n["replicas"] for n in self.nodes[-1].settle(SPREAD_S)["nodes"]}
+        assert all(held.get(number(n)) for n in self.nodes), "a node gets no slots: %r" % held
 
     def change(self, node, what):
         def check():

@@ -19,18 +19,11 @@ crash() {
 }
 
 await_healthy() {
-    for n; do
-        until wkim-server status -c "node$n.yaml"; do sleep 0.2; done
-    done
+    for n; do wkim-server status --wait --timeout 200 -c "node$n.yaml"; done
 }
 
 await_status() { # NODE TEXT
     until wkim-server status -c "node$1.yaml" | grep -F "$2"; do sleep 0.2; done
-}
-
-# A backup waits until the node has applied every acknowledged write.
-await_applied() {
-    wkim-server backup barrier -c "node$1.yaml"
 }
 
 # Calls the HTTP API of the node that has this configuration.

@@ -82,7 +82,7 @@ class EngineTest(ImageTest):
 
 class Procedures(EngineTest):
     def assert_three_replicas(self):
-        status = self.type("until docker compose exec node2 wkim-server status; do sleep 1; done")
+        status = self.type("docker compose exec node2 wkim-server status --wait")
         for number in 1, 2, 3:
             self.assertRegex(status, rf"(?m)^{number} +active +yes +8 ")
         self.wait_for(PROXY)

@@ -172,12 +172,7 @@ class Arm64(Case):
         join = {"joinToken": "secret", "seed": f"127.0.0.1:{first.ports['cluster']}"}
         second = self.start(self.node(nodeId=2, **join), *self.x86)
         third = self.start(self.node(nodeId=3, **join), *self.arm)
-
-        def settled():
-            status = first.call("GET", "/cluster/status")[1]
-            return [node["replicas"] for node in status["nodes"]] == [6] * 3 and not status["waits"]
-
-        srv.wait_for(settled, 300, "three replicas")
+        self.assertEqual([node["replicas"] for node in third.settle(300)["nodes"]], [6] * 3)
         self.chat(first, third)
         for node, other in (first, self.arm), (third, self.x86):
             run(*other, "backup", "saved", "-c", node.config)

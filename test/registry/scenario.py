@@ -110,14 +110,8 @@ class RegistryTest(srv.Running, unittest.TestCase):
             self.node(1, settings).start()
 
     def await_cluster(self, nodes):
-        def check():
-            for node in nodes:
-                status = node.call("GET", "/cluster/status")[1]
-                self.assertEqual(status["waits"], [])
-                self.assertEqual([n["linked"] for n in status["nodes"]], [True] * len(nodes))
-
-        srv.eventually(check, 90)
         for node in nodes:
+            self.assertEqual([n["linked"] for n in node.settle(90)["nodes"]], [True] * len(nodes))
             self.await_healthy(node, len(nodes))
 
     @contextlib.contextmanager

@@ -19,9 +19,10 @@ class Clusters(Case):
                 self.assertEqual((seen["level"], seen["waits"], [n["linked"] for n in seen["nodes"]]),
                                  (level, [], [True] * 3))
                 self.assertTrue(all(n["leads"] for n in seen["nodes"]))
-        srv.eventually(settled, 40)     # Earlier releases have no barrier.
-        if level == LEVEL:
+        # Earlier releases have no barrier, and without a managerToken they do not report to it.
+        if all(node.launched == str(NEW) for node in cluster.nodes):
             cluster.settle()
+        srv.eventually(settled, 40)
 
     def load(self, cluster):
         load = Load(cluster.nodes)

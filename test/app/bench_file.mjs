@@ -11,7 +11,7 @@ import { eventually } from '../sdk/suite.mjs';
 
 const [BYTES, ROUNDS, TARGET_S] = [30e6, 3, 0.5];
 const SITE = 'http://127.0.0.1:8000';
-const server = await Server.one({ storage: { sync: false }, clientApi: { addr: '127.0.0.1:5400', origins: [SITE] },
+const server = await Server.one({ storage: { sync: false }, clientApi: { addr: '127.0.0.1:5400', requestsPerSecond: 20, origins: [SITE] },
   files: { s3: { publicUrl: SITE, bucket: 'chat', pathStyle: true, accessKey: 'test', secretKey: 'test' } } });
 const folder = path.join(repository, 'examples/react/');
 const script = createRequire(folder)('esbuild').buildSync({ bundle: true, write: false, minify: true, preserveSymlinks: true, globalName: 'app',

@@ -65,7 +65,7 @@ async function measure(link, tree, binary, names) {
     contents: `export * as sdk from 'wukongimjssdk'; export { install } from ${JSON.stringify(path.join(tree, 'bindings/typescript/src/index.ts'))};` } }).outputFiles[0].text;
   const pages = http.createServer(({ url }, response) => response.end(url === '/app.js' ? script : '<!doctype html><meta charset="utf-8"><link rel="icon" href="data:,"><script src="/app.js"></script>'));
   const server = Object.assign(await Server.one({ storage: { sync: false }, wsAddr: 'ws://127.0.0.1:5200',
-    clientApi: { addr: '127.0.0.1:5400' } }), binary && { binary });
+    clientApi: { addr: '127.0.0.1:5400', requestsPerSecond: 20 } }), binary && { binary });
   const site = await Site.make();
   const figures = {};
   try {

@@ -7,7 +7,7 @@ import { Watcher } from './watcher.mjs';
 
 const [FEW, ROUNDS, RECALLS] = [30, 5, 150];
 const PAGE_PAUSE_MS = 1200; // A little more than the server waits between pages of receipts.
-const server = await Server.one({ storage: { sync: false }, clientApi: { addr: '127.0.0.1:5400' } });
+const server = await Server.one({ storage: { sync: false }, clientApi: { addr: '127.0.0.1:5400', requestsPerSecond: 20 } });
 const range = (n) => [...Array(n).keys()];
 const figure = (...line) => process.stdout.write(`${JSON.stringify(line)}\n`);
 const say = async (id) => (await server.send('ann', id, 2, { type: 1, content: 'Lunch?' }, { wait: 1 })).data;

@@ -11,7 +11,7 @@ import { Server, repository, sleep } from '../sdk/server.mjs';
 const [CHATS, CHANGED, LATENCY_MS, ROUNDS] = [500, 10, 200, 5];
 const SITE = 'http://127.0.0.1:8000';
 const folder = path.join(repository, 'examples/react/');
-const server = await Server.one({ storage: { sync: false }, clientApi: { addr: '127.0.0.1:5400' } });
+const server = await Server.one({ storage: { sync: false }, clientApi: { addr: '127.0.0.1:5400', requestsPerSecond: 20 } });
 const script = createRequire(folder)('esbuild').buildSync({ bundle: true, write: false, minify: true, preserveSymlinks: true, globalName: 'app',
   stdin: { resolveDir: folder, contents: `export * as sdk from 'wukongimjssdk'; export { install } from 'wkim-client';
     export { cache } from 'wkim-client/cache'; export { indexedDb } from 'wkim-client/indexeddb';` } }).outputFiles[0].text;

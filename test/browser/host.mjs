@@ -50,7 +50,8 @@ export class Host {
     Object.assign(host, { api: `http://127.0.0.1:${api}`, same: `http://127.0.0.1:${same}`, other: `http://localhost:${other}`,
       unlisted: `http://localhost:${unlisted}` });
     const node = host.node = await Server.one({ storage: { sync: false }, files: { dir: 'files' },
-      clientApi: { addr: `127.0.0.1:${api}`, page: true, selfService: true, origins: [host.other] },
+      // element_life.mjs checks that many tabs stay within the default rate.
+      clientApi: { addr: `127.0.0.1:${api}`, page: true, selfService: true, origins: [host.other], requestsPerSecond: 20 },
       external: { wsAddr: `ws://127.0.0.1:${same}/ws` }, ...options });
     const keyFile = path.join(node.folder, 'app.key');
     await writeFile(keyFile, KEY);

@@ -38,7 +38,8 @@ def settings_of_init():
 
 class Answers(three.Running, unittest.TestCase):
     def start(self, **more):
-        options = srv.merged(settings_of_init(), {"cluster": {"slotCount": 8}, "limits": {"userBudgets": ["bot:100"]}, **more})
+        options = srv.merged(settings_of_init(), {"cluster": {"slotCount": 8}, "limits": {"userBudgets": ["bot:100"]},
+                                                  "clientApi": {"requestsPerSecond": 20}, **more})  # the default
         self.cluster = self.serve(options, start=False, token=options["managerToken"])
         for node in self.cluster.nodes:
             client_api.open_port(node)

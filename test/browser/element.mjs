@@ -150,8 +150,8 @@ const tests = {
         const [{ code, message }] = await heard(app, 'error');
         assert.equal(await app.getByRole('alert').textContent(), 'The chat is not available at the moment.');
         if (app === page) assert.deepEqual([code, message.includes(host.unlisted)], ['origin_refused', true]);
-        assert.match(String(problems.splice(0)), /frame-ancestors/);
         assert.equal(await host.connections('uwe'), 0);
+        assert.match(String(problems.splice(0)), /frame-ancestors/); // Last, because the browser may report another refusal meanwhile.
       });
     }
   },

@@ -1,6 +1,6 @@
 """Every setting of a group is in each place that CONTRIBUTING.md lists under "A new setting of a group".
 
-A setting is a member of wkim_group_request that the action SETTINGS reads."""
+A setting is a member of wkim_group_request that the action SETTINGS reads, or a numbered tag of im_roles."""
 
 import pathlib
 import re
@@ -8,10 +8,14 @@ import sys
 
 ROOT = pathlib.Path(__file__).resolve().parents[2]
 NO_SETTINGS = {"remove_url", "slow_mode"}  # The first belongs to url, and only rooms have the second.
+UNTAGGED = {"who_adds", "who_sends", "max_members", "history"}  # These are older than the recipe.
 C_END, PYTHON_END, WHOLE = r"\n}", r"\n\n\n", ("", r"\Z")
 
 # Each place has its files, the patterns that begin and end its part of them, and what stands before the name there.
 PLACES = {
+    "group_take_settings": ("lib/node/api/group.c", *WHOLE, r"\bg->"),
+    "the check for an empty change": ("lib/node/api/group.c", r"return g->who_adds \|\|", r"\?", "->"),
+    "apply_settings": ("lib/im/group/apply.c", r"int apply_settings\(", C_END, r"\br\."),
     "wkim_group": ("include/wkim/group.h", "typedef struct wkim_group {", C_END, ""),
     "the library's reply": ("lib/node/api/group.c", r"WK_REPLY_ANSWER\(r, GROUP, group, \.owner", ";", r"\."),
     "the remote interface": ("lib/remote/interface.def", r"\(wkim_group_request,", r"\nWK_", ""),
@@ -34,6 +38,21 @@ PLACES = {
     "the test of the routes": ("test/api/test_groups.py test/api/test_invitations.py", *WHOLE, ""),
     "the manual": ("docs/features/groups.md", *WHOLE, "`"),
 }
+# The settings in UNTAGGED need not be in these.
+TAG_PLACES = {
+    "the check of the feature level": ("lib/node/api/group.c", r"\nint wkim_group_change\(", C_END, r"\b[rg]\."),
+    "im_group_type_fits": ("lib/im/group_requests.h", r"bool im_group_type_fits\(", C_END, "r->"),
+    "im_roles_valid": ("lib/im/channel/roles_row.c", r"bool im_roles_valid\(", C_END, r"roles\."),
+    "import_group": ("lib/node/api/import_rows.c", r"int import_group\(", C_END, r"roles\."),
+    "the bundle's description": ("docs/reference/bundle.toml", r'name = "group"', r"\n\[\[", r"\| `"),
+    "the feed's manual": ("docs/features/feed.md", "A group with roles has", r"\n\n", "`"),
+    "the example of /group/info": ("lib/http/api/group.def", '"/group/info"', r"\.maybe", '"'),
+    "Python's GroupInfo": ("bindings/python/wkim/_social.py", "class GroupInfo", PYTHON_END, ""),
+    "Python's test": ("bindings/python/test/test_people.py", *WHOLE, ""),
+    "Go's test": ("bindings/go/people_test.go", *WHOLE, ""),
+    "the test in C++": ("bindings/cpp/test/features.cpp", *WHOLE, ""),
+    "the random commands": ("test/support/commands_groups.c", *WHOLE, r"\br\."),
+}
 EXCUSED = {
     ("history", "im_roles_settings_json"): "it is in the channel's row, and only the event of its change has it",
 }
@@ -48,18 +67,24 @@ def part(paths: str, begin: str, end: str) -> str:
 
 def settings() -> set[str]:
     readers = [part("lib/node/api/group.c", rf"static int {name}\(", C_END) for name in ("group_take_url", "group_take_settings")]
-    return set(re.findall(r"\bg->(\w+)", "".join(readers))) - NO_SETTINGS
+    tags = re.findall(r"X\(tag\d\w*, (\w+)", part("lib/im/group_requests.h", "#define IM_ROLES_FIELDS", "IM_REQUEST"))
+    return {*re.findall(r"\bg->(\w+)", "".join(readers)), *tags} - NO_SETTINGS
+
+
+def spelling(name: str, path: str) -> str:
+    return f"(?i:{name.replace('_', '')})" if path.endswith("_test.go") else f"(?:sets_)?{name}"
 
 
 def forgotten(name: str) -> list[str]:
-    return [f"{place} ({path})" for place, (path, begin, end, before) in PLACES.items()
-            if (name, place) not in EXCUSED and not re.search(rf"{before}\b{name}\b", part(path, begin, end))]
+    places = PLACES if name in UNTAGGED else PLACES | TAG_PLACES
+    return [f"{place} ({path})" for place, (path, begin, end, before) in places.items()
+            if (name, place) not in EXCUSED and not re.search(rf"{before}\b{spelling(name, path)}\b", part(path, begin, end))]
 
 
 def main() -> int:
     names, failed = sorted(settings()), 0
     assert "who_adds" in names, names
-    assert len(forgotten("who_pins")) == len(PLACES), "a place accepts a setting that does not exist"
+    assert len(forgotten("no_such_setting")) == len(PLACES | TAG_PLACES), "a place accepts a setting that does not exist"
     for name in names:
         places = forgotten(name)
         failed += bool(places)

@@ -270,6 +270,7 @@ class Growth(unittest.TestCase):
         for size in SIZE, 10 * SIZE:
             server = srv.Server(options, token="manager")
             cls.addClassCleanup(server.close)
+            cls.enterClassContext(server.hold("retention"))     # Its passes read thousands of rows, and would count as a request's.
             client_api.open_port(server)
             cls.nodes.append(Node(server.start(), size))
         for node in cls.nodes:

@@ -20,6 +20,7 @@ for name in $(sed -n 's|.*ln -s wkim-server \\([^ ]*\\).*|\\1|p' {ROOT}/pkgconfi
 printf 'root:x:0:0::/root:/bin/sh\\nwkim:x:10001:10001::/var/lib/wkim:/bin/false\\n' >etc/passwd
 printf 'root:x:0:\\nwkim:x:10001:\\n' >etc/group
 touch etc/wkim/wk.yaml
+mknod root/wukongim c 0 0  # This whiteout hides the data of a server that root has run on this machine.
 chown 10001:10001 var/lib/wkim
 """
 LAYER_CONFIG = {"Env": ["PATH=/usr/local/bin:/usr/sbin:/usr/bin:/sbin:/bin", "HOME=/var/lib/wkim"], "WorkingDir": "/home",

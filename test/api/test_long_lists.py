@@ -29,6 +29,7 @@ class LongLists(srv.Running, unittest.TestCase):
 
     def start(self, **options: Any) -> None:
         self.server = client_api.serve(self, srv.merged(OPTIONS, options))
+        self.enterContext(self.server.hold("retention"))  # Its reads would count as a request's.
         self.ok("/channel", subscribers=["ann", *UIDS])
         self.ok("/group/member", member="ann", role="owner")
         self.ann = Caller(self.server, "ann")

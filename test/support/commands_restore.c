@@ -22,8 +22,8 @@ void commands_owner_swap(struct commands *c, struct wk_buf *out)
     o.id = 1 + c->drawn / 3 % 2;
     im_tenure_encode(&row, &o);
     im_tenure_swap_encode(out, &(struct im_tenure_swap){ .place = IM_TENURE_OF_FOLDER,
-                                                       .expected = wk_buf_slice(&expected),
-                                                       .row = wk_buf_slice(&row) });
+                                                         .expected = wk_buf_slice(&expected),
+                                                         .row = wk_buf_slice(&row) });
     wk_buf_fini(&expected);
     wk_buf_fini(&row);
 }

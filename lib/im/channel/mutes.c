@@ -2,7 +2,7 @@
 #include "store/uncommitted.h"
 
 int im_entry_get(struct wk_store *store, uint32_t slot, const struct wk_channel_key *key,
-                    struct im_roles roles, wkim_slice uid, struct im_entry *out)
+                 struct im_roles roles, wkim_slice uid, struct im_entry *out)
 {
     const bool is_main_row = roles.part == IM_ROLES_SPLIT || roles.part == IM_ROLES_LISTED;
     struct wk_buf row = WK_BUF_INIT;

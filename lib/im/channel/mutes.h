@@ -17,7 +17,7 @@
 
 /* The user's role and mute.  `roles` is the stored main row.  Any thread; may read the disk. */
 int im_entry_get(struct wk_store *store, uint32_t slot, const struct wk_channel_key *key,
-                    struct im_roles roles, wkim_slice uid, struct im_entry *out);
+                 struct im_roles roles, wkim_slice uid, struct im_entry *out);
 
 /* The rest is for apply. */
 /* Sets the mute, or with 0 lifts it, and drops those of the bucket that have ended by e->now_ms.

@@ -85,8 +85,8 @@ static int find_mute_of_user(struct finding *f, const struct wk_browse_row *row)
     struct im_entry s = im_roles_find(roles, f->uid);
     /* The command that takes a role also sets the mute, which may be in another row. */
     const int rc = s.role > WKIM_ROLE_MEMBER
-                       ? im_entry_get(wk_slot_store(f->is->slot), wk_slot_id(f->is->slot),
-                                         &r.key, roles, f->uid, &s)
+                       ? im_entry_get(wk_slot_store(f->is->slot), wk_slot_id(f->is->slot), &r.key,
+                                      roles, f->uid, &s)
                        : WKIM_OK;
     if (rc != WKIM_OK)
         return rc;

@@ -34,7 +34,7 @@ static bool parent_consider(void *arg, const struct wk_record *r, wkim_slice byt
 }
 
 int im_parent_of_events(struct im_slot *is, const struct im_event_target *t, bool recent,
-                       struct wk_buf *bytes, struct wk_record *out)
+                        struct wk_buf *bytes, struct wk_record *out)
 {
     const unsigned needed = t->message_id ? RANK_ID : t->from_uid.n ? RANK_SENDER : RANK_USER;
     struct choice c = { is, t, bytes, .best_possible = needed };
@@ -57,7 +57,7 @@ bool im_events_ended(const struct im *im, const struct wk_record *r)
 
 /* Releases up to 0.2.0 stored the id of the newest message, even if the writer had an older one. */
 static int parent_prefer_sender(struct im_slot *is, struct im_event_target t, struct wk_buf *bytes,
-                               struct wk_record *out)
+                                struct wk_record *out)
 {
     struct wk_buf other = WK_BUF_INIT;
     struct wk_record r = { 0 };
@@ -76,7 +76,7 @@ static int parent_prefer_sender(struct im_slot *is, struct im_event_target t, st
 
 /* The rows name a message id and a sender, but callers may have set either to anything. */
 int im_parent_of_stream(struct im_slot *is, const struct im_stream *st, struct wk_buf *bytes,
-                       struct wk_record *out)
+                        struct wk_record *out)
 {
     struct wk_cursor key = wk_cursor(wk_slice(st->key, st->key_n));
     struct im_event_target t = { .from_uid = wk_buf_slice(&st->from_uid),

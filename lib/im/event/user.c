@@ -90,8 +90,7 @@ static int user_may_stop(struct im_slot *is, const struct im_event *e)
     const int rc = im_channel_get(is, e->channel_type, e->stored_id, &ch);
     if (rc != WKIM_OK)
         return rc;
-    return im_roles_apply(ch->type, &ch->row) &&
-           im_entry_of(ch, e->actor).role >= WKIM_ROLE_ADMIN;
+    return im_roles_apply(ch->type, &ch->row) && im_entry_of(ch, e->actor).role >= WKIM_ROLE_ADMIN;
 }
 
 int im_event_authorize(struct im_slot *is, const struct im_stream *st, struct im_event *e,

@@ -44,9 +44,8 @@ static uint64_t upkeep_age(const struct trim *t, const struct im_feed_point *poi
 
 static struct im_feed_point upkeep_point_now(const struct trim *t)
 {
-    return (struct im_feed_point){ .ms = t->now_ms,
-                                   .position = t->head.last,
-                                   .bytes = t->head.bytes };
+    return (
+        struct im_feed_point){ .ms = t->now_ms, .position = t->head.last, .bytes = t->head.bytes };
 }
 
 static bool upkeep_add_point(struct trim *t)

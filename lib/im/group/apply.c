@@ -92,8 +92,7 @@ static int apply_name(const struct change *x)
 static int apply_create(struct change *x)
 {
     const struct im_roles roles = { .max_members = x->r.actor.n ? IM_GROUP_MEMBERS_DEFAULT : 0 };
-    const struct im_entry owner = { .uid = x->r.actor,
-                                       .role = x->r.actor.n ? WKIM_ROLE_OWNER : 0 };
+    const struct im_entry owner = { .uid = x->r.actor, .role = x->r.actor.n ? WKIM_ROLE_OWNER : 0 };
 
     x->e.ch->row = (struct wk_row_channel){ .exists = true,
                                             .has_roles = true,

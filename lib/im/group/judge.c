@@ -142,7 +142,7 @@ static int judge_actor(struct im_slot *is, struct im_channel *ch, const struct i
     if (im_group_leaves(r))
         return WKIM_OK;
     return judge_power(&ch->row, im_entry_of(ch, r->actor), r,
-                          judge_role_needed(roles, r, im_group_highest_role(ch, r->uids)));
+                       judge_role_needed(roles, r, im_group_highest_role(ch, r->uids)));
 }
 
 static int judge_joins(const struct im_channel *ch, wkim_slice uids)

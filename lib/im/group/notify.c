@@ -154,7 +154,7 @@ static void notify_viewer(struct im_slot *is, const struct wk_channel_key *key, 
 
     if (im_channel_get(is, key->type, key->id, &ch) != WKIM_OK ||
         im_entry_get(wk_slot_store(is->slot), wk_slot_id(is->slot), key, im_roles_of(ch), uid,
-                        &s) != WKIM_OK)
+                     &s) != WKIM_OK)
         return;
     wk_buf_printf(&data, "{\"channel_id\":");
     wk_json_string(&data, key->id);

@@ -23,8 +23,8 @@ static int query_state(struct im_slot *is, struct wk_call *c, const struct query
     int rc = im_profile_get(wk_slot_store(is->slot), c->slot, &q->request.key, &row, &profile);
 
     if (rc == WKIM_OK && q->request.uid.n)
-        rc = im_entry_get(wk_slot_store(is->slot), wk_slot_id(is->slot), &q->request.key,
-                             q->roles, q->request.uid, &own);
+        rc = im_entry_get(wk_slot_store(is->slot), wk_slot_id(is->slot), &q->request.key, q->roles,
+                          q->request.uid, &own);
     state.role = own.role;
     state.mute_until = im_is_muted(own, im_wall_ms(is->im)) ? own.mute_until : 0;
     state.name = profile.name;
@@ -171,8 +171,7 @@ static int query_mutes(struct im_slot *is, struct wk_call *c, const struct query
     if (rc >= 0)
         rc = query_keep_first(&m);
     struct wk_cursor entries = wk_cursor(wk_buf_slice(&m.entries));
-    for (size_t i = 0; rc == WKIM_OK && i < q->request.limit && im_entry_next(&s, &entries);
-         i++) {
+    for (size_t i = 0; rc == WKIM_OK && i < q->request.limit && im_entry_next(&s, &entries); i++) {
         if (q->request.key.type == WKIM_CHANNEL_LIVE) /* a bucket has no roles */
             s.role = im_roles_find(q->roles, s.uid).role;
         im_entry_encode(&c->out, &s);

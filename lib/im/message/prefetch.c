@@ -80,7 +80,7 @@ static void prefetch_for_user(struct im_slot *is, const struct send *s, uint32_t
         return;
     const struct wk_channel_key key = im_channel_key(ch);
     (void)im_entry_get(wk_slot_store(is->slot), wk_slot_id(is->slot), &key, im_roles_of(ch),
-                          s->record.from_uid, &(struct im_entry){ .role = 0 });
+                       s->record.from_uid, &(struct im_entry){ .role = 0 });
 }
 
 void im_send_prefetch(struct im_slot *is, wkim_slice in)

@@ -18,7 +18,7 @@ enum wk_claim_state {
 /* What a node knows at one moment. */
 struct wk_claim_facts {
     struct im_tenure record; /* Its id is 0 if there is none. */
-    uint64_t epoch;         /* of the last restore or recovery, or 0 */
+    uint64_t epoch;          /* of the last restore or recovery, or 0 */
     uint32_t level;
     bool is_rehearsal;
     bool has_records;  /* Slots on this node have had files. */

@@ -167,8 +167,8 @@ static int owner_store_record(struct wk_file_owner *o, const struct wk_claim_fac
         im_tenure_encode(&expected, &f->record);
     im_tenure_encode(&row, record);
     im_tenure_swap_encode(&in, &(struct im_tenure_swap){ .place = o->place,
-                                                       .expected = wk_buf_slice(&expected),
-                                                       .row = wk_buf_slice(&row) });
+                                                         .expected = wk_buf_slice(&expected),
+                                                         .row = wk_buf_slice(&row) });
     in.oom |= expected.oom || row.oom;
     wk_buf_fini(&expected);
     wk_buf_fini(&row);

@@ -280,8 +280,9 @@ static int files_withhold(struct wk_restore_files *f, wkim_error *err)
                   f->o->rehearsal ? ""
                                   : ". If that cluster is gone for good, run `wkim-server proceed` "
                                     "on this one, and then `wkim-server restore BACKUP "
-                                    "--lost-files`. That brings back no avatars. For those, move "
-                                    "the folder's content aside and restore again");
+                                    "--lost-files`. That brings back no avatars. If you need "
+                                    "those, and only if that cluster is gone, move the folder's "
+                                    "content aside and repeat this restore instead");
     return WKIM_OK;
 }
 

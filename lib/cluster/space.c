@@ -35,6 +35,7 @@ static void space_judge(struct wk_cluster *c, struct wk_space_usage *u)
     const uint64_t table = most / 4 > u->total / 64 ? u->total / 64 : UINT64_MAX;
     u->flush_budget = table < u->log_budget ? table : u->log_budget;
     c->space.free_bytes = u->free;
+    /* An accepted append takes its size twice: in the log, and then in a table. */
     wk_store_expect(c->opt.store, u->reserve ? flush + 2 * c->space.incoming : 0);
     c->space.incoming_max = u->reserve ? space_above(u->free, floor * 3 / 4 + pending) / 2 + 1 : 0;
     if (worse || u->free >= resume)
@@ -95,7 +96,7 @@ bool wk_space_takes(struct wk_cluster *c, uint64_t bytes)
     if (c->space.level == WK_SPACE_EXHAUSTED)
         return false;
     /* Until the next measurement, the ballast, snapshots and compactions count on the same free
-     * space.  So appends take only half of it. */
+     * space.  So appends together take only half of what would fit. */
     uint64_t before = c->space.incoming;
     do {
         if (most && before >= STEP_BYTES && before + bytes > most / 2)

@@ -204,7 +204,7 @@ class InFolder(Life):
         self.start()
         file = self.upload()
         with self.server.hold("deletion"):
-            self.server.stop()  # A step that began before the hold has ended.
+            self.server.stop()  # This ends any deletion that began before the hold.
             self.assertEqual(self.server.start().post("/file/delete", {"file_id": file})[0], 200)
             for _ in range(2):
                 srv.wait_for(lambda: self.metric("wkim_files_deleting") == 1)  # The deleter has seen it.

@@ -158,7 +158,7 @@ class Webhook(unittest.TestCase):
         connect(s, "f1").close()
         self.assertTrue(wait_for(lambda: len(self.hook.entries()) == 2))
         s.settle()
-        # An event would still wait, or else it would have arrived.
+        # The queues are empty, so any event that was recorded has reached the receiver.
         for event in "msg.notify", "msg.offline":
             self.assertEqual(s.metrics()['wkim_webhook_queue_depth{event="%s"}' % event], "0")
         self.assertEqual(self.hook.all("msg.notify") + self.hook.all("msg.offline"), [])

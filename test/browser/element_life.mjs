@@ -403,6 +403,7 @@ const tests = {
     await tabs('sam', host.other, [CHAT, '<wkim-chat token-url="/chat-token"></wkim-chat>', room, room], async (...pages) => {
       const [direct, list, first, second] = await Promise.all(pages.map((page) => chatIn(page)));
       await say(direct, 'One');
+      await direct.waitForSelector('.message.mine[data-state="sent"]');
       await list.click(row('seller'));
       await say(list, 'Two');
       for (const chat of [direct, list]) await shows(chat, 'One', 'Two');

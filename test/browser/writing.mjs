@@ -1,7 +1,7 @@
 // Markdown, emoji, dates and kept sign-ins, on a server without a client API. The tests build on each other.
 import assert from 'node:assert/strict';
 import { TEXTS } from '../../server/web/chatdemo/texts.js';
-import { eventually, online, picture, say, signIn, startChat, storedItems, texts } from './chatdemo.mjs';
+import { eventually, online, picture, say, signIn, startChat, states, storedItems, texts } from './chatdemo.mjs';
 import { demoServer } from './server.mjs';
 import { act } from './updates.mjs';
 
@@ -144,7 +144,8 @@ export const writing = {
       await signIn(ann, 'ann');
       await startChat(ann, 'make', GROUP, 'ben');
       await say(ann, 'Welcome');
-      await eventually(() => texts(ann), ['Welcome']);
+      // Until it is stored, it stays below all messages that arrive.
+      await eventually(async () => [await texts(ann), await states(ann)], [['Welcome'], ['sent']]);
       for (const part of [markdown, emoji, years, newTabs, staying]) await part({ server, context, ann, open, world });
       assert.deepEqual(problems, []);
     } finally {

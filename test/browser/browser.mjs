@@ -8,12 +8,16 @@ import { withWebKit } from './webdriver.mjs';
 
 const WAIT_MS = 45000;
 const VIEWPORT = { width: 1180, height: 760 };
+// The address bar's pop-ups are web pages that each window loads, which takes longer than many a test.
+// A second --disable-features would replace Playwright's, so the profile turns them off.
+const LOCAL_STATE = { browser: { enabled_labs_experiments: ['webui-omnibox-popup@2', 'webui-omnibox-aim-popup@2'] } };
 export const BROWSER = process.env.WKIM_BROWSER ?? 'chromium';
 
 export async function withChromium(use, preferences) {
   const profile = await mkdtemp(path.join(os.tmpdir(), 'wkim-chromium-'));
   let context;
   try {
+    await writeFile(path.join(profile, 'Local State'), JSON.stringify(LOCAL_STATE));
     if (preferences) {
       await mkdir(path.join(profile, 'Default'));
       await writeFile(path.join(profile, 'Default/Preferences'), JSON.stringify(preferences));

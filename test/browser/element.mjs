@@ -176,8 +176,8 @@ const tests = {
   },
 
   async 'an expired token is asked for again'() {
-    // The node allows a minute for the difference between clocks. So the second token ends while it is in use.
-    for (const [uid, lifetime] of [['elke', -120], ['emil', -55]]) {
+    // The node allows a minute for the difference between clocks. So it refuses the first token, and accepts the second, which is due for renewal.
+    for (const [uid, lifetime] of [['elke', -120], ['emil', -1]]) {
       host.lifetimes = [lifetime];
       await open(element(uid, 'user="seller"'), async (page) => {
         await eventually(() => signIns(uid), 2);

@@ -46,8 +46,9 @@ WARN := -Wall -Wextra -Wshadow -Wconversion -Wstrict-prototypes -Wvla $(FATAL)
 SANITIZE_address := -fsanitize=address,undefined -fno-sanitize-recover=all
 SANITIZE_thread := -fsanitize=thread
 OPT ?= $(if $(SAN),-O1 -g1 -fno-omit-frame-pointer $(SANITIZE_$(SAN)) -Wno-format-truncation,-O2 -g)
-# The packages and the image are built by Debian 12's GCC, which knows C23 only by the name of its draft.
-STD_C := -std=$(shell $(CC) -std=gnu23 -E -xc /dev/null >/dev/null 2>&1 && echo gnu23 || echo gnu2x)
+# The packages and the image are built by Debian 12's GCC, which knows only a draft of C23 without its new keywords.
+STD_DRAFT := -std=gnu2x -include stdbool.h -include stddef.h -Dnullptr=NULL -Dstatic_assert=_Static_assert
+STD_C := $(if $(shell $(CC) -std=gnu23 -E -xc /dev/null 2>/dev/null),-std=gnu23,$(STD_DRAFT))
 CFLAGS_ALL := $(STD_C) $(OPT) $(WARN) -fPIC -fvisibility=hidden -fno-strict-aliasing -pthread \
 	-D_GNU_SOURCE -Iinclude -Ilib -MMD -MP $(CFLAGS)
 # lib/store/*.cc, the files that need RocksDB's C++ API.
@@ -256,7 +257,7 @@ examples: lib ## build examples/ against an installed copy
 	@mkdir -p $(B)/examples
 	@for e in $(EXAMPLES); do n=$$(basename $$e .c); \
 	  PKG_CONFIG_PATH=$(abspath $(B))/stage/usr/lib/pkgconfig PKG_CONFIG_SYSROOT_DIR=$(abspath $(B))/stage \
-	  sh -c "$(CC) $(subst gnu,c,$(STD_C)) -Wall -Wextra $(FATAL) -o $(B)/examples/$$n $$e \$$(pkg-config --cflags --libs wkim)" || exit 1; done
+	  sh -c "$(CC) $(subst gnu,c,$(firstword $(STD_C))) -Wall -Wextra $(FATAL) -o $(B)/examples/$$n $$e \$$(pkg-config --cflags --libs wkim)" || exit 1; done
 
 AT := $(DESTDIR)$(PREFIX)
 # The pages, wkim-mirror and the tools in Python need packages beyond those of make deps. Without them, the last lines say what was left out.

@@ -1,10 +1,15 @@
-.PHONY: objects with-clang with-musl with-conda arm64-unit arm64-cluster archive-test wheel-test
+.PHONY: objects with-gcc12 with-clang with-musl with-conda arm64-unit arm64-cluster archive-test wheel-test
 PORTS_MAKE = $(MAKE) -j$(JOBS) --no-print-directory WERROR=1
 PORTS_TEST = sh test/suites.sh "sh test/network.sh python3 test/ports/test_ports.py $(1)"
 conda_environment = @[ -f build/$(1)/complete ] || { \
   micromamba create -y -q -p $(abspath build/$(1)) -c conda-forge $(2) && touch build/$(1)/complete; }
 
 objects: $(LIB_SRC:%.c=$(B)/%.o) $(SERVER_OBJ)
+
+with-gcc12: deps ## the C files of library and server compile with Debian 12's own GCC, as the README's commands need
+	$(call install_deps,gcc-12)
+	+@$(PORTS_MAKE) -s B=build/gcc12 CC="gcc-12 -fsyntax-only" WERROR= objects
+	@echo "1 passed, 0 failed"
 
 with-clang: deps ## clang builds a server without warnings, and people chat through it
 	$(call install_deps,clang-22 python3 iproute2)

@@ -202,6 +202,12 @@ class Installation(Field):
     def retire(self, node: Node):
         self.stop(node)
         self.nodes.remove(node)
+        for other in self.nodes:
+            keys, remaining = other.options["cluster"], [each.address for each in self.others(other)]
+            if remaining and node.address in keys.get("seed", []):
+                other.find_others_by(seed=remaining)
+            elif remaining and node.address in keys.get("discovery", {}).get("dns", []):
+                other.find_others_by(discovery={"dns": remaining})
 
     def close(self):
         for node in self.machines:

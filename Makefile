@@ -46,7 +46,7 @@ WARN := -Wall -Wextra -Wshadow -Wconversion -Wstrict-prototypes -Wvla $(FATAL)
 SANITIZE_address := -fsanitize=address,undefined -fno-sanitize-recover=all
 SANITIZE_thread := -fsanitize=thread
 OPT ?= $(if $(SAN),-O1 -g1 -fno-omit-frame-pointer $(SANITIZE_$(SAN)) -Wno-format-truncation,-O2 -g)
-# The packages and the image are built by Debian 12's GCC, which knows only a draft of C23 without its new keywords.
+# Debian 12's GCC, which builds the packages and the image, knows only a draft of C23. These flags supply the keywords that it lacks.
 STD_DRAFT := -std=gnu2x -include stdbool.h -include stddef.h -Dnullptr=NULL -Dstatic_assert=_Static_assert
 STD_C := $(if $(shell $(CC) -std=gnu23 -E -xc /dev/null 2>/dev/null),-std=gnu23,$(STD_DRAFT))
 CFLAGS_ALL := $(STD_C) $(OPT) $(WARN) -fPIC -fvisibility=hidden -fno-strict-aliasing -pthread \

@@ -8,8 +8,8 @@ import { withWebKit } from './webdriver.mjs';
 
 const WAIT_MS = 45000;
 const VIEWPORT = { width: 1180, height: 760 };
-// The address bar's pop-ups are web pages that each window loads, which takes longer than many a test.
-// A second --disable-features would replace Playwright's, so the profile turns them off.
+// The address bar's pop-ups are web pages that each window loads, which takes about two seconds of CPU time.
+// Another --disable-features flag would replace Playwright's, so the profile turns them off. "@2" means "disabled".
 const LOCAL_STATE = { browser: { enabled_labs_experiments: ['webui-omnibox-popup@2', 'webui-omnibox-aim-popup@2'] } };
 export const BROWSER = process.env.WKIM_BROWSER ?? 'chromium';
 

@@ -176,7 +176,7 @@ const tests = {
   },
 
   async 'an expired token is asked for again'() {
-    // The node allows a minute for the difference between clocks. So it refuses the first token, and accepts the second, which is due for renewal.
+    // The node allows a minute for the difference between clocks. So it refuses elke's token. It accepts emil's, which is due for renewal.
     for (const [uid, lifetime] of [['elke', -120], ['emil', -1]]) {
       host.lifetimes = [lifetime];
       await open(element(uid, 'user="seller"'), async (page) => {

@@ -144,7 +144,7 @@ export const writing = {
       await signIn(ann, 'ann');
       await startChat(ann, 'make', GROUP, 'ben');
       await say(ann, 'Welcome');
-      // Until it is stored, it stays below all messages that arrive.
+      // A message that is still being sent stays in the last row, where the checks below expect ben's.
       await eventually(async () => [await texts(ann), await states(ann)], [['Welcome'], ['sent']]);
       for (const part of [markdown, emoji, years, newTabs, staying]) await part({ server, context, ann, open, world });
       assert.deepEqual(problems, []);

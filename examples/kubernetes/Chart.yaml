@@ -1,4 +1,4 @@
 apiVersion: v2
 name: wkim
 description: A libwkim instant messaging cluster
-version: 0.10.0
+version: 0.11.0

@@ -3,7 +3,7 @@
 #define WKIM_VERSION_H
 
 #define WKIM_VERSION_MAJOR 0
-#define WKIM_VERSION_MINOR 10
+#define WKIM_VERSION_MINOR 11
 #define WKIM_VERSION_PATCH 0
 /* Grows with every version: #if WKIM_VERSION_NUMBER >= 10203 asks for 1.2.3. */
 #define WKIM_VERSION_NUMBER \

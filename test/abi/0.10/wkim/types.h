@@ -51,8 +51,10 @@ enum wkim_flag {
     WKIM_FLAG_RED_DOT = 2,
     WKIM_FLAG_SYNC_ONCE = 4,
     WKIM_FLAG_DUP = 8,
-    WKIM_FLAG_KEEP_UNREAD = 16
+    WKIM_FLAG_KEEP_UNREAD = 16,
+    WKIM_FLAG_QUIET = 32
 };
+#define WKIM_ENFORCE_OFF 111
 enum wkim_setting { WKIM_SETTING_TOPIC = 0x08, WKIM_SETTING_STREAM = 0x02 };
 enum wkim_reason {
     WKIM_REASON_UNKNOWN = 0,

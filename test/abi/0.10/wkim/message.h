@@ -42,6 +42,8 @@ typedef struct wkim_send {
     int64_t message_id;
     wkim_slice device_id;
     uint64_t enforce;
+    const wkim_slice *file_ids;
+    size_t n_file_ids;
 } wkim_send;
 WKIM_API int64_t wkim_message_id_make(wkim_node *n);
 typedef struct wkim_sent {

@@ -27,6 +27,7 @@ WKIM_API int wkim_service_start(wkim_service *s, int timeout_ms);
 WKIM_API wkim_node *wkim_service_node(const wkim_service *s);
 WKIM_API const char *wkim_service_address(const wkim_service *s, size_t i, const char **key);
 WKIM_API int wkim_service_reload(wkim_service *s, const wkim_config *cfg);
+WKIM_API int wkim_config_describe(const char *path, char **out);
 enum wkim_scope {
     WKIM_SCOPE_USER = 0,
     WKIM_SCOPE_CHANNELS = 1

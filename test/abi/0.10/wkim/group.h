@@ -5,6 +5,7 @@
 extern "C" {
 #endif
 #define WKIM_GROUP_UIDS_MAX 500
+#define WKIM_GROUP_URL_BYTES_MAX 2048
 enum wkim_role { WKIM_ROLE_MEMBER = 1, WKIM_ROLE_ADMIN = 2, WKIM_ROLE_OWNER = 3 };
 enum wkim_group_who { WKIM_GROUP_ALL = 1, WKIM_GROUP_ADMINS = 2 };
 enum wkim_group_history { WKIM_GROUP_HISTORY_ALL = 1, WKIM_GROUP_HISTORY_JOINED = 2 };
@@ -48,6 +49,9 @@ typedef struct wkim_group_request {
     int64_t expires_at;
     int32_t approval;
     int32_t history;
+    wkim_slice url;
+    int32_t remove_url;
+    int32_t reserved2;
 } wkim_group_request;
 typedef struct wkim_group_result {
     size_t size;
@@ -79,6 +83,7 @@ typedef struct wkim_group {
     wkim_slice name;
     wkim_slice avatar;
     wkim_slice extra;
+    wkim_slice url;
 } wkim_group;
 WKIM_API int wkim_group_change(wkim_node *n, const wkim_group_request *request, wkim_queue *q,
                                uint64_t tag);

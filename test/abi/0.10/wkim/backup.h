@@ -10,6 +10,7 @@ typedef struct wkim_backup {
     uint64_t bytes;
     uint32_t slots;
     uint32_t slot_count;
+    uint64_t messages;
 } wkim_backup;
 WKIM_API const wkim_backup *wkim_reply_backup(const wkim_reply *r);
 WKIM_API int wkim_node_backup(wkim_node *n, const char *dir, wkim_queue *q, uint64_t tag);
@@ -25,6 +26,7 @@ typedef struct wkim_backup_files {
     uint64_t missing;
     uint32_t left_out;
     uint32_t reserved;
+    uint64_t damaged;
 } wkim_backup_files;
 WKIM_API const wkim_backup_files *wkim_reply_backup_files(const wkim_reply *r);
 typedef struct wkim_backup_options {
@@ -34,7 +36,7 @@ typedef struct wkim_backup_options {
     int32_t files;
     int32_t dedup;
     uint32_t lease_ms;
-    uint32_t reserved;
+    uint32_t no_files;
 } wkim_backup_options;
 WKIM_API int wkim_node_backup_with(wkim_node *n, const wkim_backup_options *options, wkim_queue *q,
                                    uint64_t tag);
@@ -76,9 +78,11 @@ typedef struct wkim_backup_copy_options {
     const char *to;
     const char *previous;
     uint64_t reserve;
+    void (*damaged)(void *user, const char *file_id);
 } wkim_backup_copy_options;
 WKIM_API int wkim_backup_copy_files(const wkim_backup_copy_options *options,
                                     wkim_backup_files *out);
+#define WKIM_SKIP_SEQ_NONE UINT64_MAX
 typedef struct wkim_restore_options {
     size_t size;
     const char *dir;
@@ -94,6 +98,12 @@ typedef struct wkim_restore_options {
     void (*missing)(void *user, const char *file_id);
     int32_t no_files;
     int32_t reserved;
+    void (*damaged)(void *user, const char *file_id);
+    int32_t quick;
+    int32_t lost_files;
+    int32_t rehearsal;
+    int32_t reserved2;
+    void (*note)(void *user, const char *text);
 } wkim_restore_options;
 WKIM_API int wkim_restore(const wkim_restore_options *options, wkim_backup *out);
 WKIM_API int wkim_backup_check_with(const wkim_restore_options *options, wkim_backup *out);

@@ -17,7 +17,8 @@ enum wkim_hook_target {
     X(PUSH, "msg.push")                                                                            \
     X(GROUP, "group.change")                                                                       \
     X(REPORT, "msg.report")                                                                        \
-    X(STREAM, "msg.stream")
+    X(STREAM, "msg.stream")                                                                        \
+    X(UNREAD, "msg.unread")
 #define WKIM_HOOK_EVENT_NAMES WKIM_HOOK_EVENTS(WKIM_HOOK_EVENT_NAME)
 #define WKIM_HOOK_EVENT_NAME(name, text) " " text
 typedef struct wkim_hook_request {

@@ -26,9 +26,8 @@ typedef struct wkim_admit_options {
     void (*on_offer)(wkim_reply *offer);
     uint64_t own_calls;
 } wkim_admit_options;
-WKIM_API int wkim_node_admit(wkim_node *n, wkim_queue *q, const wkim_admit_options *opt);
-WKIM_API int wkim_node_admit_v2(wkim_node *n, wkim_queue *q, const wkim_admit_options *opt);
 #define wkim_node_admit wkim_node_admit_v2
+WKIM_API int wkim_node_admit_v2(wkim_node *n, wkim_queue *q, const wkim_admit_options *opt);
 typedef struct wkim_offer {
     size_t size;
     int32_t kind;

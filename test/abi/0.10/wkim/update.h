@@ -28,6 +28,9 @@ typedef struct wkim_edit {
     uint8_t enforce;
     uint8_t reserved[5];
     uint64_t notify_cmd;
+    const wkim_slice *file_ids;
+    size_t n_file_ids;
+    uint64_t clear_file_ids;
 } wkim_edit;
 typedef struct wkim_edited {
     size_t size;

@@ -12,7 +12,8 @@ enum wkim_channel_flag {
     WKIM_CHANNEL_FLAG_ALLOW_STRANGER = 16,
     WKIM_CHANNEL_FLAG_HISTORY_ALL = 256,
     WKIM_CHANNEL_FLAG_HISTORY_JOINED = 512,
-    WKIM_CHANNEL_FLAG_HISTORY_DEFAULT = 1024
+    WKIM_CHANNEL_FLAG_HISTORY_DEFAULT = 1024,
+    WKIM_CHANNEL_FLAG_UNDELETE = 2048
 };
 WKIM_API int wkim_channel_set(wkim_node *n, wkim_slice channel_id, uint8_t channel_type,
                               uint32_t flags, wkim_queue *q, uint64_t tag);

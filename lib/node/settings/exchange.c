@@ -4,12 +4,11 @@
  * node also learns the values of members that are away, and it keeps them in the file RETENTION.
  *
  * An entry is a u16 node id, the uuid of its data, a u64 stamp that grows with each change, and a
- * string that begins with u64 values in the order of wk_shared.  Releases may append to it.  A
- * request and its answer are the u64 version of the sender's metadata, its own entry, and then the
- * others.  The file is a u32 CRC-32C followed by entries.
+ * string with the bytes of shared.c.  A request and its answer are the u64 version of the sender's
+ * metadata, its own entry, and then the others.  The file is a u32 CRC-32C followed by entries.
  *
- * The values of the sender's own entry are followed by a string with the digests of compare.c,
- * which are neither passed on nor stored. */
+ * Only the sender's own entry has the digests of compare.c.  They are neither passed on nor
+ * stored. */
 #include "node/settings/exchange.h"
 
 #include <errno.h>
@@ -64,11 +63,9 @@ static void exchange_put_entry(const struct wk_exchange *x, uint16_t id, struct 
     const struct entry *e = &x->entries[id];
     struct wk_buf values = WK_BUF_INIT, digests = WK_BUF_INIT;
 
-    for (enum wk_shared k = 0; k < WK_SHARED_KEYS; k++)
-        wk_buf_u64(&values, e->values[k]);
     if (id == x->self)
         wk_compare_put(x->node, &digests);
-    wk_buf_str(&values, wk_buf_slice(&digests));
+    wk_shared_put(&values, e->values, WK_SHARED_KEYS, wk_buf_slice(&digests));
     wk_buf_u16(out, id);
     wk_buf_bytes(out, e->uuid, sizeof(e->uuid));
     wk_buf_u64(out, e->stamp);
@@ -99,14 +96,8 @@ static uint16_t exchange_next_entry(struct wk_cursor *in, struct entry *out, wki
     const wkim_slice uuid = wk_cursor_bytes(in, sizeof(out->uuid));
 
     out->stamp = wk_cursor_u64(in);
-    struct wk_cursor values = wk_cursor(wk_cursor_str(in));
-
-    for (enum wk_shared k = 0; k < WK_SHARED_KEYS; k++)
-        out->values[k] =
-            k < WK_SHARED_FILES || wk_cursor_left(&values) ? wk_cursor_u64(&values) : 0;
-    out->values[WK_SHARED_NOT_OFF] |= out->values[WK_SHARED_ON]; /* 0.9.0 sends only the latter. */
-    *digests = wk_cursor_left(&values) ? wk_cursor_str(&values) : WK_LIT("");
-    if (in->bad || values.bad || id >= WK_NODES_MAX)
+    if (!wk_shared_get(wk_cursor_str(in), out->values, WK_SHARED_KEYS, digests) || in->bad ||
+        id >= WK_NODES_MAX)
         return 0;
     memcpy(out->uuid, uuid.p, uuid.n);
     return id;

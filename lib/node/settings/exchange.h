@@ -3,6 +3,7 @@
 #ifndef WK_NODE_SETTINGS_EXCHANGE_H
 #define WK_NODE_SETTINGS_EXCHANGE_H
 #include <wkim/node.h>
+#include "node/settings/shared.h"
 
 struct wk_exchange;
 struct wk_members;
@@ -10,27 +11,6 @@ struct wk_members;
 /* A running member is heard within this time, which is longer than any pause between two dials. */
 #define WK_EXCHANGE_CONTACT_MS 6000
 #define WK_EXCHANGE_TICK_MS 1000
-
-/* The values that travel whole, because ../retention.c chooses among them.  The order is stored
- * and sent. */
-enum wk_shared {
-    WK_SHARED_ON, /* wk_retention_is_asked_for */
-    WK_SHARED_AGE,
-    WK_SHARED_MESSAGES,
-    WK_SHARED_BYTES,
-    WK_SHARED_FORGET,
-    WK_SHARED_ABUSE,
-    WK_SHARED_CLOCK,
-    WK_SHARED_FEED,
-    WK_SHARED_FEED_AGE,
-    WK_SHARED_FEED_BYTES,
-    WK_SHARED_FILES,       /* Releases before 0.9.0 end before this one, and so keep the files. */
-    WK_SHARED_FORGET_FROM, /* a Unix time and no setting; 0.9.0 ends before this one */
-    WK_SHARED_NOT_OFF,     /* retention.on, which is true by default */
-    WK_SHARED_FIRST_START, /* a Unix time, see config/first_start.h */
-    WK_SHARED_EVENTS,      /* the webhook events that the node sends, as bits */
-    WK_SHARED_KEYS
-};
 
 /* Runs at each tick, before the members are asked. */
 typedef void wk_exchange_tick_fn(void *user, const struct wk_members *m, uint64_t now_ms);

@@ -172,7 +172,9 @@ $(B)/libtestsupport.a: $(SUPPORT_OBJ)
 	$(Q)$(AR) rcs $@ $(SUPPORT_OBJ)
 # There are some 200 of these programs, and most take longer to optimise and to link with ld than to run.
 # mold is no alternative: version 1.10 loops for ever on some of them, and writes others that do not load.
-TEST_LINKER := $(if $(CROSS),,$(if $(shell command -v ld.lld),-fuse-ld=lld))
+# The lld of LLVM 22 comes first. make check also runs where only the distribution's default lld exists, or none.
+LLD_22 := $(dir $(wildcard /usr/lib/llvm-22/bin/ld.lld))
+TEST_LINKER := $(if $(CROSS),,$(if $(LLD_22)$(shell command -v ld.lld),-fuse-ld=lld $(LLD_22:%=-B%)))
 $(B)/test/unit/%.o: CFLAGS_ALL += -O0 -Wno-format-truncation
 $(TEST_BIN): $(B)/%: $(B)/%.o $(B)/libwkim-internal.a $(B)/libtestsupport.a
 	$(Q)$(CC) $(TEST_LINKER) -o $@ $< $(B)/libtestsupport.a $(B)/libwkim-internal.a $(LDFLAGS_ALL) -lcmocka $(LIB_LIBS)

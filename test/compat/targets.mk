@@ -3,7 +3,7 @@ COMPAT_TESTS := test_rolling test_configurations test_floor_builds test_given_up
 
 .PHONY: file-systems compat compat-planted compat-builds
 compat-builds: deps
-	$(call install_deps,$(DEPS_TEST) $(DEPS_WEB) $(DEPS_SDK) git iproute2 ccache clang postgresql python3-venv btrfs-progs e2fsprogs xfsprogs \
+	$(call install_deps,$(DEPS_TEST) $(DEPS_WEB) $(DEPS_SDK) git iproute2 ccache clang-22 postgresql python3-venv btrfs-progs e2fsprogs xfsprogs \
 	  $(DEPS_GUIDES) nginx caddy prometheus prometheus-alertmanager curl jq)
 	@$(MAKE) -j$(JOBS) --no-print-directory all mirror $(B)/test/fault/shim.so
 	@JOBS=$(JOBS) LONG=$(LONG) python3 test/compat/releases.py

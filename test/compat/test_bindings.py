@@ -45,7 +45,7 @@ class Cpp(Case):
         """The public names in order, and with each field its type. test_programs.py compiles calls of the functions."""
         (self.folder / "wkim").unlink(missing_ok=True)
         (self.folder / "wkim").symlink_to(tree / "bindings/cpp")
-        done = subprocess.run(["clang++", "-std=c++20", "-fsyntax-only", "-w", "-I", self.folder, "-I", ROOT / "include",
+        done = subprocess.run(["clang++-22", "-std=c++20", "-fsyntax-only", "-w", "-I", self.folder, "-I", ROOT / "include",
                                "-Xclang", "-ast-dump", "-Xclang", "-ast-dump-filter=wkim", "-xc++", "-"],
                               input="#include <wkim/wkim.hpp>\n", text=True, capture_output=True, check=False)
         self.assertEqual(done.returncode, 0, done.stderr)

@@ -20,7 +20,7 @@ from pathlib import Path
 from files import is_test, nearest
 from tools import CACHE, HERE, run
 
-CLANG, CLANG_TIDY, SCAN_DEPS = "clang-19", "clang-tidy-19", "clang-scan-deps-19"
+CLANG, CLANG_TIDY, SCAN_DEPS = "clang-22", "clang-tidy-22", "clang-scan-deps-22"
 CONFIG = HERE / "clang-tidy.yaml"
 CXX = {".cc", ".cpp", ".hpp"}
 C_FLAGS = ["-D_GNU_SOURCE", '-DWKIM_COMMIT=""', "-Iinclude", "-Ilib", "-Iserver", "-Ibuild/gen",

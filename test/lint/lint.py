@@ -12,7 +12,7 @@ from clang_tidy import CXX, clang_tidy
 from files import BASELINE, is_test, language, nearest, new_files
 from tools import HERE, install_dependencies, npm_tools, python_tool, run
 
-CLANG_FORMAT = "clang-format-19"
+CLANG_FORMAT = "clang-format-22"
 C = {".c", ".h"}
 JAVASCRIPT = {".js", ".jsx", ".mjs", ".cjs"}
 TYPESCRIPT = {".ts", ".tsx", ".mts", ".cts"}

@@ -1,5 +1,4 @@
-# LLVM 19 is the version that Debian 12, Debian 13 and Ubuntu 24.04 all have.
-DEPS_LINT := libev-dev libasio-dev libpq-dev git python3 python3-venv clang-19 clang-format-19 clang-tidy-19 clang-tools-19 shellcheck libcmocka-dev $(DEPS_WEB) $(DEPS_SDK)
+DEPS_LINT := libev-dev libasio-dev libpq-dev git python3 python3-venv clang-22 clang-format-22 clang-tidy-22 clang-tools-22 shellcheck libcmocka-dev $(DEPS_WEB) $(DEPS_SDK)
 
 .PHONY: lint lint-deps format
 lint-deps: deps

@@ -9,8 +9,8 @@ unit-build:
 	@$(MAKE) -s -j$(JOBS) --no-print-directory $(SIMS) $(TEST_BIN) $(LAYOUT_PROBE)
 
 ci-deps:
-	$(call install_deps,$(sort $(DEPS_BUILD) $(DEPS_PUSH) $(DEPS_TEST) $(DEPS_LINT) $(DEPS_GUIDES) clang libclang-rt-dev $(DEPS_BROWSER) \
-	  $(DEPS_HOSTS) $(DEPS_DOCS) btrfs-progs e2fsprogs xfsprogs libpq-dev lld caddy ccache cmake curl fonts-wqy-microhei gcc-12 haproxy jq libnginx-mod-stream nginx pebble pgbouncer postgresql prometheus prometheus-alertmanager python3-botocore wget))
+	$(call install_deps,$(sort $(DEPS_BUILD) $(DEPS_PUSH) $(DEPS_TEST) $(DEPS_LINT) $(DEPS_GUIDES) $(DEPS_FUZZ) $(DEPS_BROWSER) \
+	  $(DEPS_HOSTS) $(DEPS_DOCS) btrfs-progs e2fsprogs xfsprogs libpq-dev lld-22 caddy ccache cmake curl fonts-wqy-microhei gcc-12 haproxy jq libnginx-mod-stream nginx pebble pgbouncer postgresql prometheus prometheus-alertmanager python3-botocore wget))
 ci-build: check-build
 	@$(MAKE) -s -j$(JOBS) --no-print-directory web app-packages mirror etcd-program $(B)/test/flood/strangers $(B)/test/fault/shim.so $(B)/test/fault/slow_disk.so
 	@sh test/sdk/npm.sh

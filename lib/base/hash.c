@@ -90,6 +90,8 @@ static uint32_t hash_crc_by_table(const uint32_t t[8][256], uint32_t crc, const 
     return crc;
 }
 
+/* zlib's crc32 gives the same values, but takes one byte a step below 47 bytes.  It needs two to
+ * three times as long for a uid, and a fan-out computes this for every recipient. */
 uint32_t wk_crc32_ieee(wkim_slice s)
 {
     return ~hash_crc_by_table(ieee_table, UINT32_MAX, s.p, s.n);

@@ -1,5 +1,7 @@
 #include "base/slice.h"
 
+#include <utf8proc.h>
+
 /* Length in bytes of the white space character (Unicode White_Space) at the start, 0 when the first
  * character is something else. */
 static size_t slice_space_len(const uint8_t *p, size_t n)
@@ -63,20 +65,13 @@ size_t wk_utf8_length(const uint8_t *p, size_t n)
 {
     if (n == 0)
         return 0;
-    const uint8_t c = p[0];
-    if (c < 0x80)
+    /* Most text is ASCII, which is not worth a call. */
+    if (p[0] < 0x80)
         return 1;
-    const size_t len = c < 0xc2 ? 0 : c < 0xe0 ? 2 : c < 0xf0 ? 3 : c < 0xf5 ? 4 : 0;
-    if (len == 0 || n < len)
-        return 0;
-    for (size_t i = 1; i < len; i++)
-        if ((p[i] & 0xc0) != 0x80)
-            return 0;
-    /* Overlong forms, surrogates, and values above U+10FFFF. */
-    if ((c == 0xe0 && p[1] < 0xa0) || (c == 0xed && p[1] > 0x9f) || (c == 0xf0 && p[1] < 0x90) ||
-        (c == 0xf4 && p[1] > 0x8f))
-        return 0;
-    return len;
+
+    utf8proc_int32_t code_point;
+    const utf8proc_ssize_t len = utf8proc_iterate(p, (utf8proc_ssize_t)n, &code_point);
+    return len < 0 ? 0 : (size_t)len;
 }
 
 bool wk_slice_is_utf8(wkim_slice s)

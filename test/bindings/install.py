@@ -122,7 +122,7 @@ class PkgConfig(Installed):
             self.build("codec.c", "wkim-codec", static=static)
             self.assertIn("hello in", self.shell("./app"))
         self.assertEqual(set(re.findall(r"\tlib(\S+)\.so", self.shell("ldd app"))) - {"z", "zstd"},
-                         {"wkim-codec", "crypto", "c"})
+                         {"wkim-codec", "crypto", "utf8proc", "c"})
 
     def test_wkim_node_refuses_moderation_also_beside_the_codec(self):
         self.build("forks.c -lwkim-codec", "wkim-node")

@@ -14,18 +14,18 @@ static const struct {
     const char *name;
     size_t at;
 } lines[] = {
-    { "place", offsetof(struct wk_mark, place) },
-    { "owner", offsetof(struct wk_mark, owner) },
-    { "renewals", offsetof(struct wk_mark, renewals) },
-    { "beat", offsetof(struct wk_mark, beat) },
-    { "rival", offsetof(struct wk_mark, rival) },
-    { "dismissed", offsetof(struct wk_mark, dismissed) },
-    { "lease", offsetof(struct wk_mark, lease_s) },
-    { "level", offsetof(struct wk_mark, level) },
+    { "place", offsetof(struct wk_owner_mark, place) },
+    { "owner", offsetof(struct wk_owner_mark, owner) },
+    { "renewals", offsetof(struct wk_owner_mark, renewals) },
+    { "beat", offsetof(struct wk_owner_mark, beat) },
+    { "rival", offsetof(struct wk_owner_mark, rival) },
+    { "dismissed", offsetof(struct wk_owner_mark, dismissed) },
+    { "lease", offsetof(struct wk_owner_mark, lease_s) },
+    { "level", offsetof(struct wk_owner_mark, level) },
 };
 #define LINES (sizeof(lines) / sizeof(lines[0]))
 
-void wk_mark_format(struct wk_buf *out, const struct wk_mark *m)
+void wk_mark_format(struct wk_buf *out, const struct wk_owner_mark *m)
 {
     for (size_t i = 0; i < LINES; i++) {
         uint64_t value;
@@ -36,13 +36,13 @@ void wk_mark_format(struct wk_buf *out, const struct wk_mark *m)
 }
 
 /* Later releases may append lines. */
-struct wk_mark wk_mark_parse(const char *text)
+struct wk_owner_mark wk_mark_parse(const char *text)
 {
-    const struct wk_mark damaged = { .place = WK_MARK_DAMAGED,
-                                     .owner = WK_MARK_DAMAGED,
-                                     .beat = WK_MARK_DAMAGED,
-                                     .lease_s = WK_CLAIM_LEASE_S };
-    struct wk_mark m;
+    const struct wk_owner_mark damaged = { .place = WK_MARK_DAMAGED,
+                                           .owner = WK_MARK_DAMAGED,
+                                           .beat = WK_MARK_DAMAGED,
+                                           .lease_s = WK_CLAIM_LEASE_S };
+    struct wk_owner_mark m;
 
     for (size_t i = 0; i < LINES; i++) {
         const size_t n = strlen(lines[i].name);

@@ -9,7 +9,7 @@
 #define WK_CLAIM_LEASE_S 3600
 
 /* The mark in the folder or bucket.  No id is 0. */
-struct wk_mark {
+struct wk_owner_mark {
     uint64_t place, owner;
     uint64_t renewals;  /* as in the owner's record when it wrote this */
     uint64_t beat;      /* Each renewal draws it at random. */
@@ -18,9 +18,9 @@ struct wk_mark {
     uint64_t lease_s;   /* The owner renews the mark many times within this time. */
     uint64_t level;     /* Below 9 the owner may roll back to a release that renews nothing. */
 };
-void wk_mark_format(struct wk_buf *out, const struct wk_mark *m);
+void wk_mark_format(struct wk_buf *out, const struct wk_owner_mark *m);
 /* Text that is no mark gives a mark of no known place and owner. */
-struct wk_mark wk_mark_parse(const char *text);
+struct wk_owner_mark wk_mark_parse(const char *text);
 
 /* A restore fills a folder that another cluster has begun, and tells the restored one so.  The note
  * holds only while the mark has that beat, because a renewal shows that the other cluster lives. */

@@ -141,9 +141,9 @@ int wk_restore_files_compare(struct wk_restore_files *f, uint8_t column, wkim_sl
 /* ---- whose folder it is ---------------------------------------------------------------------- */
 
 struct target {
-    struct wk_mark mark; /* It is all zeros if there is none. */
-    bool is_served;      /* A cluster has used the folder. */
-    bool has_files;      /* Files that were deleted by their ids count, since their folders stay. */
+    struct wk_owner_mark mark; /* It is all zeros if there is none. */
+    bool is_served;            /* A cluster has used the folder. */
+    bool has_files; /* Files that were deleted by their ids count, since their folders stay. */
 };
 
 /* Returns 1, 0, or -1 with the cause in errno. */

@@ -226,7 +226,7 @@ struct wk_slot_runner {
     struct wk_cluster *cluster;
     struct wk_shard *shard;
     struct wk_txn *txn;
-    struct wk_probe probe;      /* with options.loaders */
+    struct wk_store_probe probe;      /* with options.loaders */
     struct wk_deferred commit, wake_log;
     struct wk_list to_apply;    /* slots with committed entries */
     struct wk_list to_follow;   /* the same, but others lead them: they wait for the timer */

@@ -71,7 +71,7 @@ static void prefetch_add_misses(struct wk_slot *s, wkim_slice misses)
 
 static void prefetch_ask(struct wk_slot *s, enum wk_prefetch_for what, uint16_t op, wkim_slice in)
 {
-    struct wk_probe *probe = &wk_slot_runner(s)->probe;
+    struct wk_store_probe *probe = &wk_slot_runner(s)->probe;
 
     s->prefetch.probing = true;
     s->machine->prefetch(s->machine->user, s, what, op, in);

@@ -24,7 +24,7 @@ struct wk_http_call {
 };
 
 struct wk_chunk;
-struct wk_exchange;
+struct wk_client_call;
 struct wk_parse;
 
 struct wk_bytes {
@@ -37,7 +37,7 @@ struct wk_req {
     struct wk_http_thread *thread;
     struct wk_http_listener *listener;
     struct wk_http_conn *conn; /* NULL: answered, or the client is gone */
-    struct wk_exchange *exchange; /* in place of conn, for a WebSocket; NULL once it is answered */
+    struct wk_client_call *exchange; /* in place of conn, for a WebSocket; NULL once answered */
     struct wk_head head;
     struct wk_bytes body;
     struct wk_jsonbuf fields; /* of the answer, beside those that every answer has */

@@ -5,7 +5,7 @@
 struct apply {
     struct wk_members *m;
     const struct wk_members_command *c;
-    const struct wk_command *in;
+    const struct wk_parsed_command *in;
     uint64_t next; /* version that a change makes */
     bool changed;
     struct wkim_error *err;
@@ -463,7 +463,7 @@ int wk_members_apply(struct wk_members *m, wkim_slice command, struct wkim_error
         [WK_MEMBERS_LEVEL] = apply_level,
         [WK_MEMBERS_REPLICAS] = apply_replicas_set,
     };
-    struct wk_command in;
+    struct wk_parsed_command in;
     struct apply a = { .m = m, .c = &in.c, .in = &in, .next = m->version + 1, .err = err };
     int rc;
 

@@ -51,7 +51,8 @@ void wk_members_command(struct wk_buf *out, const struct wk_members_command *c)
     command_place_put(out, c);
 }
 
-static void command_number(struct wk_cursor *c, const struct wk_tlv *f, struct wk_command *out)
+static void command_number(struct wk_cursor *c, const struct wk_tlv *f,
+                           struct wk_parsed_command *out)
 {
     struct wk_members_command *to = &out->c;
 
@@ -69,7 +70,7 @@ static void command_number(struct wk_cursor *c, const struct wk_tlv *f, struct w
     }
 }
 
-bool wk_command_decode(struct wk_command *out, wkim_slice in)
+bool wk_command_decode(struct wk_parsed_command *out, wkim_slice in)
 {
     struct wk_cursor c = wk_cursor(in);
     uint64_t flags = 0;

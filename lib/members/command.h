@@ -22,12 +22,12 @@ enum wk_command_tag {
 };
 enum { WK_COMMAND_HOLDS = 1, WK_COMMAND_FOUNDING = 2, WK_COMMAND_FORCE = 4 };
 
-struct wk_command {
+struct wk_parsed_command {
     struct wk_members_command c; /* without nodes, places and slots; their numbers are set */
     struct wk_cursor fields;     /* borrowed, for wk_command_next */
     bool unknown;                /* has fields of a newer release */
 };
-bool wk_command_decode(struct wk_command *out, wkim_slice in); /* false: damaged */
+bool wk_command_decode(struct wk_parsed_command *out, wkim_slice in); /* false: damaged */
 /* The next record under the tag. */
 bool wk_command_next(struct wk_cursor *fields, uint64_t tag, wkim_slice *record);
 /* Refuses to remove the node. */

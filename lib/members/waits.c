@@ -107,7 +107,7 @@ static int waits_discard(const struct wk_members *m, const struct wk_plan_view *
 
 /* New data under a member's id discards the old data. */
 static int waits_join(const struct wk_members *m, const struct wk_plan_view *v,
-                      struct wk_command *in, struct wkim_error *err)
+                      struct wk_parsed_command *in, struct wkim_error *err)
 {
     struct wk_members_node told;
     wkim_slice record;
@@ -143,7 +143,7 @@ static int waits_shrink(const struct wk_members *m, const struct wk_plan_view *v
 int wk_members_permit(const struct wk_members *m, const struct wk_plan_view *v, wkim_slice command,
                       struct wkim_error *err)
 {
-    struct wk_command in;
+    struct wk_parsed_command in;
 
     if (!wk_command_decode(&in, command))
         return WKIM_OK;

@@ -24,7 +24,7 @@
 
 struct job {
     struct wk_backups *all;
-    struct wk_gather gather;
+    struct wk_backup_gather gather;
     pthread_t thread;
     struct wk_backup_progress progress;
     struct wk_buf chunk; /* what the stream's next read gets */

@@ -288,7 +288,7 @@ struct wk_node_world {
 
 struct wkim_node {
     const struct wk_node_world *world; /* NULL: the real one */
-    struct wk_remote *remote;          /* NULL: the node runs in this process */
+    struct wk_remote_node *remote;          /* NULL: the node runs in this process */
     const struct wk_clock *clock;      /* NULL: the system's; from the start on, that of `time` */
     struct {
         struct wk_clocks *clocks;

@@ -41,7 +41,7 @@ static int handover_encode(struct wk_buf *out, struct wk_dead *dead, struct wk_d
     return out->oom ? WKIM_ENOMEM : WKIM_OK;
 }
 
-static int handover_ask(const struct wk_handover *h, uint16_t to, wkim_slice letters)
+static int handover_ask(const struct wk_letter_handover *h, uint16_t to, wkim_slice letters)
 {
     const uint64_t deadline = wk_now_ms() + ANSWER_MS;
     wkim_queue *queue = NULL;
@@ -62,7 +62,7 @@ static int handover_ask(const struct wk_handover *h, uint16_t to, wkim_slice let
 }
 
 /* Moves the oldest letters.  Returns how many, or an error. */
-static int handover_batch(const struct wk_handover *h, uint16_t to)
+static int handover_batch(const struct wk_letter_handover *h, uint16_t to)
 {
     struct wk_dead_item letters[BATCH_LETTERS];
     struct wk_buf batch = WK_BUF_INIT;
@@ -81,7 +81,7 @@ static int handover_batch(const struct wk_handover *h, uint16_t to)
     return rc == WKIM_OK ? n : rc;
 }
 
-static int handover_to(struct wk_handover *h, uint16_t to)
+static int handover_to(struct wk_letter_handover *h, uint16_t to)
 {
     int rc = WKIM_ESTOPPED, moved = 0;
 
@@ -95,7 +95,7 @@ static int handover_to(struct wk_handover *h, uint16_t to)
 }
 
 /* Returns why letters stay, or NULL. */
-static const char *handover_all(struct wk_handover *h, const struct wk_status *s)
+static const char *handover_all(struct wk_letter_handover *h, const struct wk_status *s)
 {
     for (uint32_t i = 0; i < s->n_nodes && !h->unwritable; i++) {
         const struct wk_status_node *to = &s->nodes[i];
@@ -108,7 +108,7 @@ static const char *handover_all(struct wk_handover *h, const struct wk_status *s
 }
 
 /* False: the node is leaving, and letters stay. */
-static bool handover_if_leaving(struct wk_handover *h)
+static bool handover_if_leaving(struct wk_letter_handover *h)
 {
     struct wk_dead_stats stats;
     struct wk_status *s;
@@ -129,7 +129,7 @@ static bool handover_if_leaving(struct wk_handover *h)
 /* ---- the node that is asked ------------------------------------------------------------------ */
 
 /* Refuses a batch that would displace older letters. */
-static int handover_store(const struct wk_handover *h, wkim_slice letters)
+static int handover_store(const struct wk_letter_handover *h, wkim_slice letters)
 {
     const size_t heads = (size_t)BATCH_LETTERS * WK_DEAD_HEAD_MAX;
     struct wk_dead_stats stats;
@@ -155,7 +155,7 @@ static int handover_store(const struct wk_handover *h, wkim_slice letters)
 
 static int handover_receive(void *user, wkim_slice letters, struct wk_relayed *handle)
 {
-    struct wk_handover *h = user;
+    struct wk_letter_handover *h = user;
     struct request *r = wk_malloc(sizeof(*r));
 
     if (!r)
@@ -168,7 +168,7 @@ static int handover_receive(void *user, wkim_slice letters, struct wk_relayed *h
     return WKIM_OK;
 }
 
-void wk_handover_run(struct wk_handover *h)
+void wk_handover_run(struct wk_letter_handover *h)
 {
     struct wk_list requests;
 
@@ -186,14 +186,14 @@ void wk_handover_run(struct wk_handover *h)
     }
 }
 
-void wk_handover_open(struct wk_handover *h)
+void wk_handover_open(struct wk_letter_handover *h)
 {
     pthread_mutex_init(&h->lock, NULL);
     wk_list_init(&h->requests);
     wk_node_relay_serve(h->node, WK_RELAY_LETTERS, handover_receive, h);
 }
 
-void wk_handover_close(struct wk_handover *h)
+void wk_handover_close(struct wk_letter_handover *h)
 {
     wk_node_relay_serve(h->node, WK_RELAY_LETTERS, NULL, NULL);
     wk_handover_run(h);

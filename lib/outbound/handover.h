@@ -14,7 +14,7 @@
 #include "base/list.h"
 #include "outbound/dead.h"
 
-struct wk_handover {
+struct wk_letter_handover {
     wkim_node *node;
     struct wk_dead *dead;
     const struct wk_log *log;
@@ -30,8 +30,8 @@ struct wk_handover {
         unwritable; /* moved letters could not be removed: another try would only copy them again */
 };
 
-void wk_handover_open(struct wk_handover *h);
-void wk_handover_run(struct wk_handover *h); /* blocks; call it at least once a second */
-void wk_handover_close(struct wk_handover *h);
+void wk_handover_open(struct wk_letter_handover *h);
+void wk_handover_run(struct wk_letter_handover *h); /* blocks; call it at least once a second */
+void wk_handover_close(struct wk_letter_handover *h);
 
 #endif

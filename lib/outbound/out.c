@@ -37,7 +37,7 @@ struct wk_out {
     struct wk_out_gate gates[TARGETS];
     uint64_t timeout_ms;
     struct wk_dead *dead;
-    struct wk_handover handover; /* its wake_fd and stop are those of letters_thread */
+    struct wk_letter_handover handover; /* its wake_fd and stop are those of letters_thread */
     pthread_mutex_t writing;     /* so that a failed sync is reported to who added the letters */
     pthread_t thread, letters_thread;
     int running, letters_running;
@@ -456,7 +456,7 @@ int wk_out_start(struct wk_out **out, wkim_node *node, const wkim_config *cfg,
     o->wake_fd = eventfd(0, EFD_NONBLOCK | EFD_CLOEXEC);
     (void)pthread_mutex_init(&o->writing, NULL);
     o->handover =
-        (struct wk_handover){ .node = node,
+        (struct wk_letter_handover){ .node = node,
                               .log = log,
                               .bytes_max = (uint64_t)wkim_config_int(cfg, "webhook.deadMaxBytes"),
                               .writing = &o->writing,

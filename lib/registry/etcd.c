@@ -18,8 +18,8 @@ struct etcd {
     struct wk_rest rest;
     size_t endpoint;
     char prefix[WK_RECORD_DIRECTORY_BYTES];
-    json_int_t lease;         /* 0: none */
-    struct wk_record written; /* under that lease */
+    json_int_t lease;               /* 0: none */
+    struct wk_registration written; /* under that lease */
 };
 
 static json_t *etcd_bytes(const char *text, const char *suffix)
@@ -91,7 +91,7 @@ static int etcd_renew(struct etcd *e)
         if (rc != WKIM_OK || alive)
             return rc;
     }
-    e->written = (struct wk_record){ 0 };
+    e->written = (struct wk_registration){ 0 };
     rc = etcd_call(e, "/v3/lease/grant", json_pack("{sI}", "TTL", ttl), &response);
     e->lease = etcd_integer(response, "ID");
     json_decref(response);
@@ -133,7 +133,8 @@ static int etcd_list(struct etcd *e, json_t *addresses, bool *registered)
     return rc;
 }
 
-static int etcd_sync_endpoint(struct etcd *e, const struct wk_record *record, json_t *addresses)
+static int etcd_sync_endpoint(struct etcd *e, const struct wk_registration *record,
+                              json_t *addresses)
 {
     bool registered = false;
     int rc = etcd_authenticate(e);
@@ -163,7 +164,7 @@ static int etcd_sync(void *state, json_t *addresses)
     struct etcd *e = state;
     const size_t count = wkim_config_list(e->host->config, ENDPOINTS_KEY, 0, NULL);
     wkim_error failure = { 0 };
-    struct wk_record record;
+    struct wk_registration record;
     const int rc = wk_record_make(&record, e->host, e->prefix);
 
     if (rc != WKIM_OK)

@@ -37,7 +37,7 @@ static const char *record_address(const wkim_config *config, const struct wk_sta
     return self ? self->member->addresses : "";
 }
 
-int wk_record_make(struct wk_record *out, const struct wk_registry_host *host,
+int wk_record_make(struct wk_registration *out, const struct wk_registry_host *host,
                    const char *directory)
 {
     struct wk_status *status;
@@ -50,7 +50,7 @@ int wk_record_make(struct wk_record *out, const struct wk_registry_host *host,
     json_t *value = json_pack("{sssiss#ss}", "cluster_id", status->cluster_id, "node_id",
                               status->node, "address", address, length, "version", wkim_version());
 
-    *out = (struct wk_record){ .complete = length && *status->cluster_id };
+    *out = (struct wk_registration){ .complete = length && *status->cluster_id };
     if (length)
         (void)snprintf(out->key, sizeof(out->key), "%s/%.*s", directory, length, address);
     const size_t bytes = json_dumpb(value, out->value, sizeof(out->value) - 1, JSON_COMPACT);
@@ -59,7 +59,7 @@ int wk_record_make(struct wk_record *out, const struct wk_registry_host *host,
     return bytes ? WKIM_OK : WKIM_ENOMEM;
 }
 
-uint64_t wk_record_renew_ms(const struct wk_record *record, const wkim_config *config)
+uint64_t wk_record_renew_ms(const struct wk_registration *record, const wkim_config *config)
 {
     return record->complete ? (uint64_t)wkim_config_int(config, "cluster.discovery.ttl") / 3
                             : INCOMPLETE_MS;

@@ -32,7 +32,7 @@ struct zookeeper {
     zhandle_t *session;
     _Atomic bool notified;
     char path[WK_RECORD_DIRECTORY_BYTES];
-    struct wk_record written; /* in this session */
+    struct wk_registration written; /* in this session */
 #define X(name) __typeof__(name) *(name);
     CLIENT_SYMBOLS(X)
 #undef X
@@ -73,7 +73,7 @@ static void zookeeper_disconnect(void *state)
     if (z->session)
         (void)z->zookeeper_close(z->session);
     z->session = NULL;
-    z->written = (struct wk_record){ 0 };
+    z->written = (struct wk_registration){ 0 };
 }
 
 /* A lost session is replaced, not resumed: a server that has lost its data refuses the old session
@@ -127,8 +127,8 @@ static int zookeeper_create_path(struct zookeeper *z)
     return code == ZNODEEXISTS ? ZOK : code;
 }
 
-static int zookeeper_list(struct zookeeper *z, const struct wk_record *record, json_t *addresses,
-                          bool *registered)
+static int zookeeper_list(struct zookeeper *z, const struct wk_registration *record,
+                          json_t *addresses, bool *registered)
 {
     struct String_vector names = { 0 };
     int rc = WKIM_OK;
@@ -152,7 +152,8 @@ static int zookeeper_list(struct zookeeper *z, const struct wk_record *record, j
 }
 
 /* The znode of an earlier session stays until it expires; the watch then triggers a new one. */
-static int zookeeper_register(struct zookeeper *z, const struct wk_record *record, bool exists)
+static int zookeeper_register(struct zookeeper *z, const struct wk_registration *record,
+                              bool exists)
 {
     const int bytes = (int)strlen(record->value);
     int code = ZOK;
@@ -172,7 +173,7 @@ static int zookeeper_register(struct zookeeper *z, const struct wk_record *recor
 static int zookeeper_sync(void *state, json_t *addresses)
 {
     struct zookeeper *z = state;
-    struct wk_record record;
+    struct wk_registration record;
     bool registered = false;
     int rc = wk_record_make(&record, z->host, z->path);
 

@@ -12,14 +12,15 @@
 #define MSG_NO_BYTES 33
 
 struct remote {
-    struct wk_remote ops; /* first */
+    struct wk_remote_node ops; /* first */
     pid_t owner;
     struct wk_out_tls *tls;
     struct wk_rpc_transport *transport;
 };
 
-static int remote_submit(struct wk_remote *ops, struct wk_job job, const struct wk_wire_type *type,
-                         const void *arguments, wkim_queue *q, uint64_t tag)
+static int remote_submit(struct wk_remote_node *ops, struct wk_job job,
+                         const struct wk_wire_type *type, const void *arguments, wkim_queue *q,
+                         uint64_t tag)
 {
     const struct remote *r = (struct remote *)ops;
 
@@ -47,8 +48,8 @@ static uint32_t remote_lane(const wkim_send *s)
 }
 
 /* The client_msg_no is made here, so that a repeat has the same one. */
-static int remote_send(struct wk_remote *ops, const struct wk_function *f, const wkim_send *given,
-                       wkim_queue *q, uint64_t tag)
+static int remote_send(struct wk_remote_node *ops, const struct wk_function *f,
+                       const wkim_send *given, wkim_queue *q, uint64_t tag)
 {
     uint8_t bytes[MSG_NO_BYTES / 2];
     char number[MSG_NO_BYTES];
@@ -72,7 +73,7 @@ static int remote_send(struct wk_remote *ops, const struct wk_function *f, const
     return remote_submit(ops, job, &f->arguments, &a, q, tag);
 }
 
-static int remote_call(struct wk_remote *ops, const char *function, bool repeatable,
+static int remote_call(struct wk_remote_node *ops, const char *function, bool repeatable,
                        const void *const *arguments, wkim_queue *q, uint64_t tag)
 {
     const struct wk_function *f = wk_function_find(wk_str(function));
@@ -116,7 +117,8 @@ static int64_t remote_hand_out(const char *function, const wkim_reply *reply, vo
     return *(char **)out ? WKIM_OK : wk_refuse(WKIM_ENOMEM, "out of memory");
 }
 
-static int64_t remote_ask(struct wk_remote *ops, const char *function, wk_query query, void *out)
+static int64_t remote_ask(struct wk_remote_node *ops, const char *function, wk_query query,
+                          void *out)
 {
     const bool probe =
         strcmp(function, "wkim_node_ready") == 0 || strcmp(function, "wkim_node_check_ready") == 0;
@@ -137,7 +139,7 @@ static int64_t remote_ask(struct wk_remote *ops, const char *function, wk_query 
     return rc;
 }
 
-static int64_t remote_query(struct wk_remote *ops, const char *function, void *out)
+static int64_t remote_query(struct wk_remote_node *ops, const char *function, void *out)
 {
     return remote_ask(ops, function, (wk_query){ 0 }, out);
 }
@@ -153,7 +155,7 @@ int wkim_remote_search(wkim_node *n, int scope, const char *request, char **out)
                            (wk_query){ .number = scope, .text = wk_str(request) }, (void *)out);
 }
 
-static int remote_stop(struct wk_remote *ops, int timeout_ms)
+static int remote_stop(struct wk_remote_node *ops, int timeout_ms)
 {
     const struct remote *r = (struct remote *)ops;
 
@@ -162,7 +164,7 @@ static int remote_stop(struct wk_remote *ops, int timeout_ms)
     return WKIM_OK;
 }
 
-static void remote_destroy(struct wk_remote *ops)
+static void remote_destroy(struct wk_remote_node *ops)
 {
     struct remote *r = (struct remote *)ops;
 
@@ -179,7 +181,7 @@ static int remote_attach(wkim_node *n, const wkim_remote_options *options)
 
     if (!r)
         return wk_refuse(WKIM_ENOMEM, "out of memory");
-    r->ops = (struct wk_remote){ remote_call, remote_query, remote_stop, remote_destroy };
+    r->ops = (struct wk_remote_node){ remote_call, remote_query, remote_stop, remote_destroy };
     r->owner = getpid();
     n->remote = &r->ops;
     const int rc = wk_out_tls_new(&r->tls, n->cfg, &n->log);

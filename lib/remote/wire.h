@@ -11,11 +11,11 @@
 #define WK_RPC_NOT_READY "the node is not ready"
 #define WK_RPC_BUSY "too many requests under way"
 
-enum wk_wire_kind { WK_WIRE_NUMBER, WK_WIRE_SLICE, WK_WIRE_STRUCT, WK_WIRE_SIZED_STRUCT };
+enum wk_wire_field_kind { WK_WIRE_NUMBER, WK_WIRE_SLICE, WK_WIRE_STRUCT, WK_WIRE_SIZED_STRUCT };
 enum wk_wire_shape { WK_WIRE_VALUE, WK_WIRE_POINTER, WK_WIRE_LIST };
 
 struct wk_wire_type {
-    enum wk_wire_kind kind;
+    enum wk_wire_field_kind kind;
     size_t size;
     const struct wk_wire_field *fields; /* the last has no name */
 };

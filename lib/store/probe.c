@@ -15,7 +15,7 @@ struct miss {
     bool descending, one_prefix;
 };
 
-static void probe_record(struct wk_probe *p, enum wk_column c, const struct wk_range *r,
+static void probe_record(struct wk_store_probe *p, enum wk_column c, const struct wk_range *r,
                          uint64_t scan_bytes)
 {
     const struct miss m = { scan_bytes, (uint32_t)r->lo.n, (uint32_t)r->hi.n,
@@ -42,7 +42,7 @@ static struct miss probe_next(wkim_slice *misses, struct wk_range *r)
 
 static int probe_get(void *self, enum wk_column c, wkim_slice key, wk_backend_value fn, void *arg)
 {
-    struct wk_probe *p = self;
+    struct wk_store_probe *p = self;
     const struct wk_store *cached = p->store.cached;
     int rc;
 
@@ -72,7 +72,7 @@ static int probe_count_row(void *arg, wkim_slice key, wkim_slice value)
 static int probe_scan(void *self, enum wk_column c, const struct wk_range *r, wk_backend_each fn,
                       void *arg)
 {
-    struct wk_probe *p = self;
+    struct wk_store_probe *p = self;
     const struct wk_store *cached = p->store.cached;
     struct counted scan = { fn, arg, 0 };
     const int rc = cached->ops->scan(cached->self, c, r, probe_count_row, &scan);
@@ -95,20 +95,20 @@ static void probe_batch_free(void *batch)
     (void)batch;
 }
 
-int wk_probe_init(struct wk_probe *p, struct wk_store *of)
+int wk_probe_init(struct wk_store_probe *p, struct wk_store *of)
 {
     static const struct wk_backend_ops ops = { .get = probe_get,
                                                .scan = probe_scan,
                                                .batch_new = probe_batch_new,
                                                .batch_free = probe_batch_free };
 
-    *p = (struct wk_probe){ .store = { .ops = &ops, .self = p, .cached = of->cached },
-                            .row_cache = of->row_cache };
+    *p = (struct wk_store_probe){ .store = { .ops = &ops, .self = p, .cached = of->cached },
+                                  .row_cache = of->row_cache };
     p->store.row_decodes = of->row_decodes; /* the read that follows reports the damage */
     return wk_txn_new(&p->txn, &p->store);
 }
 
-void wk_probe_fini(struct wk_probe *p)
+void wk_probe_fini(struct wk_store_probe *p)
 {
     wk_txn_free(p->txn);
     wk_buf_fini(&p->misses);
@@ -131,7 +131,7 @@ static int probe_skip_row(void *arg, wkim_slice key, wkim_slice value)
     return 0;
 }
 
-void wk_probe_commit(struct wk_probe *p)
+void wk_probe_commit(struct wk_store_probe *p)
 {
     wkim_slice ops = wk_buf_slice(&p->txn->ops), key, end;
     struct wk_op op;

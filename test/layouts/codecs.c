@@ -251,7 +251,7 @@ LAYOUT(cluster_metadata, struct metadata,
        M(slot.led),
        metadata_encode(out, *r), metadata_decode(r, in),
        .slot = { .changed = 1, .place = { { 1 }, 1, 0 }, .first = { 1 }, .n_first = 1 })
-LAYOUT(cluster_command, struct wk_command,
+LAYOUT(cluster_command, struct wk_parsed_command,
        M(c.op) M(c.holds) M(c.founding) M(c.force) M(c.cluster) M(c.origin) M(c.n_slots)
        M(c.replicas) M(c.level) M(c.replaces) M(c.seen) M(c.node) M(c.to) M(c.slot),
        wk_members_command(out, &r->c), wk_command_decode(r, in), )

@@ -11,8 +11,8 @@
 struct wk_exchange_ops {
     /* Takes the body, the request's holding and its exchange. */
     void (*answer)(struct wk_req *r, int status, struct wk_jsonbuf *body);
-    bool (*is_awaited)(const struct wk_exchange *x); /* Its socket is still open. */
-    void (*end)(struct wk_exchange *x);              /* Its request ends without a response. */
+    bool (*is_awaited)(const struct wk_client_call *x); /* Its socket is still open. */
+    void (*end)(struct wk_client_call *x);              /* Its request ends without a response. */
 };
 
 struct wk_client_api {

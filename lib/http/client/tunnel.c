@@ -18,7 +18,7 @@
 
 /* This is a request and its response, or a client's wish for the next piece of a response.  All
  * exchanges of a socket run on one thread. */
-struct wk_exchange {
+struct wk_client_call {
     struct wk_work work; /* It is first.  It carries the arrival, and later the compression. */
     struct wk_list link; /* It is in `unfetched` of its thread while pieces are left. */
     wkim_session *session;
@@ -36,7 +36,7 @@ struct wk_exchange {
     char address[WK_ADDR_TEXT];
 };
 
-static void tunnel_end(struct wk_exchange *x)
+static void tunnel_end(struct wk_client_call *x)
 {
     struct wk_http *h = x->work.thread->http;
 
@@ -52,7 +52,7 @@ static void tunnel_end(struct wk_exchange *x)
     wk_free(x);
 }
 
-static bool tunnel_put(struct wk_exchange *x, const char *type, wkim_slice data)
+static bool tunnel_put(struct wk_client_call *x, const char *type, wkim_slice data)
 {
     const struct wk_event e = { .id = wk_slice(x->id, x->id_n),
                                 .type = wk_str(type),
@@ -61,20 +61,20 @@ static bool tunnel_put(struct wk_exchange *x, const char *type, wkim_slice data)
     return wk_tunnel_put(x->session, &e);
 }
 
-static void tunnel_end_with(struct wk_exchange *x, wkim_slice response)
+static void tunnel_end_with(struct wk_client_call *x, wkim_slice response)
 {
     (void)tunnel_put(x, WK_RESPONSE, response);
     tunnel_end(x);
 }
 
-static bool tunnel_is_awaited(const struct wk_exchange *x)
+static bool tunnel_is_awaited(const struct wk_client_call *x)
 {
     return !wkim_session_ended(x->session);
 }
 
 /* ---- responses ------------------------------------------------------------------------------- */
 
-static wkim_slice tunnel_take_piece(struct wk_exchange *x)
+static wkim_slice tunnel_take_piece(struct wk_client_call *x)
 {
     const size_t n = wk_quota_clamp(x->body.n - x->sent, WK_RESPONSE_PIECE_BYTES);
 
@@ -82,7 +82,7 @@ static wkim_slice tunnel_take_piece(struct wk_exchange *x)
     return wk_slice(n ? x->body.p + x->sent - n : NULL, n);
 }
 
-static void tunnel_send(struct wk_exchange *x, const char *type, wkim_slice data)
+static void tunnel_send(struct wk_client_call *x, const char *type, wkim_slice data)
 {
     struct wk_http_thread *t = x->work.thread;
 
@@ -97,7 +97,7 @@ static void tunnel_send(struct wk_exchange *x, const char *type, wkim_slice data
 
 static void tunnel_begin_response(struct wk_work *w)
 {
-    struct wk_exchange *x = (struct wk_exchange *)w;
+    struct wk_client_call *x = (struct wk_client_call *)w;
     const wkim_slice piece = tunnel_take_piece(x);
 
     wk_buf_lit(&x->head, x->is_deflated ? "Content-Encoding: deflate\r\n" : "");
@@ -120,7 +120,7 @@ static void tunnel_begin_response(struct wk_work *w)
 /* The body stays as it is if memory is short, or if it would grow. */
 static void tunnel_deflate(struct wk_work *w)
 {
-    struct wk_exchange *x = (struct wk_exchange *)w;
+    struct wk_client_call *x = (struct wk_client_call *)w;
     uLongf n = x->body.n;
     uint8_t *packed = wk_malloc(n);
 
@@ -137,12 +137,12 @@ static void tunnel_deflate(struct wk_work *w)
 
 static void tunnel_drop(struct wk_work *w)
 {
-    tunnel_end((struct wk_exchange *)w);
+    tunnel_end((struct wk_client_call *)w);
 }
 
 static void tunnel_answer(struct wk_req *r, int status, struct wk_jsonbuf *body)
 {
-    struct wk_exchange *x = r->exchange;
+    struct wk_client_call *x = r->exchange;
     const bool deflates =
         x->accepts_deflate && body->n >= DEFLATE_BYTES_MIN && tunnel_is_awaited(x);
 
@@ -171,12 +171,12 @@ static void tunnel_answer(struct wk_req *r, int status, struct wk_jsonbuf *body)
 
 static void tunnel_on_more(struct wk_work *w)
 {
-    struct wk_exchange *wish = (struct wk_exchange *)w;
+    struct wk_client_call *wish = (struct wk_client_call *)w;
     struct wk_list *it, *tmp;
 
     WK_LIST_EACH(it, tmp, &w->thread->unfetched)
     {
-        struct wk_exchange *x = WK_CONTAINER(it, struct wk_exchange, link);
+        struct wk_client_call *x = WK_CONTAINER(it, struct wk_client_call, link);
 
         if (x->session == wish->session &&
             wk_slice_eq(wk_slice(x->id, x->id_n), wk_slice(wish->id, wish->id_n))) {
@@ -194,7 +194,7 @@ void wk_client_tunnel_sweep(struct wk_http_thread *t)
 
     WK_LIST_EACH(it, tmp, &t->unfetched)
     {
-        struct wk_exchange *x = WK_CONTAINER(it, struct wk_exchange, link);
+        struct wk_client_call *x = WK_CONTAINER(it, struct wk_client_call, link);
 
         if (!tunnel_is_awaited(x)) {
             tunnel_end(x);
@@ -209,7 +209,7 @@ void wk_client_tunnel_sweep(struct wk_http_thread *t)
 void wk_client_tunnel_free_all(struct wk_http_thread *t)
 {
     while (!wk_list_empty(&t->unfetched))
-        tunnel_end_with(WK_CONTAINER(t->unfetched.next, struct wk_exchange, link),
+        tunnel_end_with(WK_CONTAINER(t->unfetched.next, struct wk_client_call, link),
                         WK_RESPONSE_BARE(503));
 }
 
@@ -217,7 +217,7 @@ void wk_client_tunnel_free_all(struct wk_http_thread *t)
 
 static void tunnel_on_request(struct wk_work *w)
 {
-    struct wk_exchange *x = (struct wk_exchange *)w;
+    struct wk_client_call *x = (struct wk_client_call *)w;
     int status;
     struct wk_req *r = wk_req_new(NULL, &w->thread->listeners[WK_SIDE_CLIENT],
                                   wk_buf_slice(&x->request_head), &status);
@@ -236,7 +236,7 @@ static void tunnel_on_request(struct wk_work *w)
 
 static void tunnel_turn_back(struct wk_work *w)
 {
-    tunnel_end_with((struct wk_exchange *)w, WK_RESPONSE_USE_HTTP);
+    tunnel_end_with((struct wk_client_call *)w, WK_RESPONSE_USE_HTTP);
 }
 
 /* The user is the connection's.  The client's parts have no line feed, so they cannot add a field,
@@ -259,7 +259,7 @@ static void tunnel_write_head(struct wk_buf *b, const struct wk_tunnel_arrival *
     wk_buf_lit(b, "\r\n\r\n");
 }
 
-static bool tunnel_copy_request(struct wk_exchange *x, const struct wk_tunnel_arrival *a)
+static bool tunnel_copy_request(struct wk_client_call *x, const struct wk_tunnel_arrival *a)
 {
     struct wk_http *h = x->work.thread->http;
     const wkim_slice body = a->request->body;
@@ -285,7 +285,7 @@ static bool tunnel_copy_request(struct wk_exchange *x, const struct wk_tunnel_ar
 static bool tunnel_take(void *http, const struct wk_tunnel_arrival *a)
 {
     struct wk_http *h = http;
-    struct wk_exchange *x = wk_calloc(1, sizeof(*x));
+    struct wk_client_call *x = wk_calloc(1, sizeof(*x));
 
     if (!x)
         return false;

@@ -15,17 +15,17 @@
 #define LEADER_CALLS_MAX 256
 #define ROUND_SHIFT 16 /* a tag is the round, then a slot or node */
 
-static uint16_t gather_self(const struct wk_gather *g)
+static uint16_t gather_self(const struct wk_backup_gather *g)
 {
     return (uint16_t)g->node->set.node_id;
 }
 
-static int gather_check(const struct wk_gather *g)
+static int gather_check(const struct wk_backup_gather *g)
 {
     return g->node->stopping || g->cancelled ? WKIM_ESTOPPED : WKIM_OK;
 }
 
-static bool gather_pause(const struct wk_gather *g, uint64_t until_ms)
+static bool gather_pause(const struct wk_backup_gather *g, uint64_t until_ms)
 {
     nanosleep(&(struct timespec){ 0, POLL_MS * 1000000L }, NULL);
     return gather_check(g) == WKIM_OK && wk_now_ms() < until_ms;
@@ -33,7 +33,8 @@ static bool gather_pause(const struct wk_gather *g, uint64_t until_ms)
 
 /* ---- rounds of requests ---------------------------------------------------------------------- */
 
-static int gather_send(struct wk_gather *g, uint16_t node, struct wk_snapshot_request q, bool await)
+static int gather_send(struct wk_backup_gather *g, uint16_t node, struct wk_snapshot_request q,
+                       bool await)
 {
     struct wk_buf bytes = WK_BUF_INIT;
 
@@ -50,7 +51,7 @@ static int gather_send(struct wk_gather *g, uint16_t node, struct wk_snapshot_re
     return rc;
 }
 
-static void gather_send_to_sources(struct wk_gather *g, uint8_t action, bool await)
+static void gather_send_to_sources(struct wk_backup_gather *g, uint8_t action, bool await)
 {
     bool asked[WK_NODES_MAX] = { [0] = true };
 
@@ -62,7 +63,7 @@ static void gather_send_to_sources(struct wk_gather *g, uint8_t action, bool awa
     }
 }
 
-int wk_gather_renew(struct wk_gather *g)
+int wk_gather_renew(struct wk_backup_gather *g)
 {
     if (wk_now_ms() >= g->renewed_ms + WK_SNAPSHOT_LEASE_MS / 10) {
         g->renewed_ms = wk_now_ms();
@@ -72,7 +73,7 @@ int wk_gather_renew(struct wk_gather *g)
 }
 
 /* The next answer of this round, owned.  NULL ends the round: later answers are dropped. */
-static wkim_reply *gather_next(struct wk_gather *g, uint64_t until_ms)
+static wkim_reply *gather_next(struct wk_backup_gather *g, uint64_t until_ms)
 {
     wkim_reply *r;
 
@@ -92,7 +93,7 @@ static wkim_reply *gather_next(struct wk_gather *g, uint64_t until_ms)
 
 /* ---- choosing the snapshots ------------------------------------------------------------------ */
 
-static int gather_ask_leaders(struct wk_gather *g, wkim_error *err)
+static int gather_ask_leaders(struct wk_backup_gather *g, wkim_error *err)
 {
     uint64_t until_ms = wk_now_ms() + LEADER_MS;
     uint32_t first = 0; /* without an answer */
@@ -124,7 +125,7 @@ static int gather_ask_leaders(struct wk_gather *g, wkim_error *err)
 }
 
 /* The source has no usable replica: the leader is next, and then each node in turn. */
-static void gather_pass_over(struct wk_gather *g, uint32_t slot)
+static void gather_pass_over(struct wk_backup_gather *g, uint32_t slot)
 {
     const uint16_t leader = wk_cluster_leader(g->node->cluster, slot);
     uint16_t node = g->source[slot];
@@ -136,7 +137,7 @@ static void gather_pass_over(struct wk_gather *g, uint32_t slot)
 }
 
 /* A replica on this node comes first: it needs no network, and shares one snapshot. */
-static uint16_t gather_choose(struct wk_gather *g, uint32_t slot, bool patient)
+static uint16_t gather_choose(struct wk_backup_gather *g, uint32_t slot, bool patient)
 {
     struct wk_row_applied at;
     const int rc = wk_slot_stored(g->node->store, slot, &at);
@@ -155,7 +156,7 @@ static uint16_t gather_choose(struct wk_gather *g, uint32_t slot, bool patient)
     return leader ? leader : gather_self(g);
 }
 
-static void gather_note_snapshot(struct wk_gather *g, const wkim_reply *r, bool effects)
+static void gather_note_snapshot(struct wk_backup_gather *g, const wkim_reply *r, bool effects)
 {
     struct wk_cursor c = wk_cursor(wk_buf_slice(&r->bytes));
     const uint32_t level = wk_cursor_u32(&c);
@@ -174,7 +175,7 @@ static void gather_note_snapshot(struct wk_gather *g, const wkim_reply *r, bool 
 
 /* Takes snapshots on all sources at once, until each has what its leader had applied.  effects:
  * and until those entries have made their changes in other slots. */
-static int gather_catch_up(struct wk_gather *g, bool effects, wkim_error *err)
+static int gather_catch_up(struct wk_backup_gather *g, bool effects, wkim_error *err)
 {
     int rc = gather_ask_leaders(g, err);
     const uint64_t began_ms = wk_now_ms();
@@ -215,7 +216,7 @@ static int gather_catch_up(struct wk_gather *g, bool effects, wkim_error *err)
 }
 
 /* A node without a cluster passes on the count that it was restored with. */
-static int gather_replica_count(struct wk_gather *g, wkim_error *err)
+static int gather_replica_count(struct wk_backup_gather *g, wkim_error *err)
 {
     struct wk_status *s = NULL;
 
@@ -243,7 +244,7 @@ static uint64_t gather_data_id(const wkim_node *n)
     return wk_mark_write(n->data_dir, DATA_ID_MARK, &id, &ignored) == WKIM_OK ? id : 0;
 }
 
-int wk_gather_begin(struct wk_gather *g, wkim_error *err)
+int wk_gather_begin(struct wk_backup_gather *g, wkim_error *err)
 {
     struct wkim_node *n = g->node;
     int rc = g->answers ? WKIM_OK : wkim_queue_new(&g->answers);
@@ -274,8 +275,8 @@ int wk_gather_begin(struct wk_gather *g, wkim_error *err)
 
 /* ---- reading them ---------------------------------------------------------------------------- */
 
-static int gather_read_once(struct wk_gather *g, uint32_t slot, const struct wk_backup_window *w,
-                            struct wk_part *p)
+static int gather_read_once(struct wk_backup_gather *g, uint32_t slot,
+                            const struct wk_backup_window *w, struct wk_part *p)
 {
     struct wk_buf window = WK_BUF_INIT;
 
@@ -311,7 +312,7 @@ static bool gather_is_unreachable(int rc)
     return rc == WKIM_EAGAIN || rc == WKIM_EUNKNOWN || rc == WKIM_EBUSY;
 }
 
-int wk_gather_read(struct wk_gather *g, uint32_t slot, const struct wk_backup_window *window,
+int wk_gather_read(struct wk_backup_gather *g, uint32_t slot, const struct wk_backup_window *window,
                    struct wk_part *p, wkim_error *err)
 {
     int rc = gather_read_once(g, slot, window, p);
@@ -334,7 +335,7 @@ int wk_gather_read(struct wk_gather *g, uint32_t slot, const struct wk_backup_wi
                    wkim_strerror(rc));
 }
 
-void wk_gather_end(struct wk_gather *g, bool good)
+void wk_gather_end(struct wk_backup_gather *g, bool good)
 {
     const struct wk_snapshot_request q = { .action = WK_SNAPSHOT_RELEASE,
                                            .good_ms = good ? g->head.unix_ms : 0 };

@@ -5,7 +5,7 @@
 #include "backup/backup.h"
 #include "node/node.h"
 
-struct wk_gather {
+struct wk_backup_gather {
     struct wkim_node *node;
     uint64_t id;
     _Atomic bool cancelled; /* any thread may set it */
@@ -21,13 +21,13 @@ struct wk_gather {
     uint16_t instead[WK_SLOT_COUNT_MAX]; /* the node to try after an unusable replica; 0: none */
 };
 /* Fills g->head.  Call wk_gather_end also after a failure. */
-int wk_gather_begin(struct wk_gather *g, wkim_error *err);
-int wk_gather_read(struct wk_gather *g, uint32_t slot, const struct wk_backup_window *window,
+int wk_gather_begin(struct wk_backup_gather *g, wkim_error *err);
+int wk_gather_read(struct wk_backup_gather *g, uint32_t slot, const struct wk_backup_window *window,
                    struct wk_part *p, wkim_error *err);
 /* Keeps the snapshots; call it while waiting.  WKIM_ESTOPPED: the backup must end. */
-int wk_gather_renew(struct wk_gather *g);
+int wk_gather_renew(struct wk_backup_gather *g);
 /* Releases the snapshots.  good: the backup is complete and stored, which all nodes are told. */
-void wk_gather_end(struct wk_gather *g, bool good);
+void wk_gather_end(struct wk_backup_gather *g, bool good);
 /* backup.c: whether this node's latest backup with files has failed, and none has succeeded since
  * on any node.  Any thread. */
 bool wk_node_backup_has_failed(const struct wkim_node *n, wkim_error *why);

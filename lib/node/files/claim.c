@@ -21,7 +21,7 @@
 
 /* ---- the mark -------------------------------------------------------------------------------- */
 
-uint64_t wk_claim_period_ms(const struct wk_mark *m)
+uint64_t wk_claim_period_ms(const struct wk_owner_mark *m)
 {
     const uint64_t ms = m->lease_s * 1000 / RENEWALS_PER_LEASE;
 
@@ -197,7 +197,7 @@ static void claim_as_rival(const struct wk_claim_facts *f, struct wk_claim *c)
 static void claim_as_owner(const struct wk_claim_facts *f, struct wk_claim *c)
 {
     struct im_tenure *r = &c->record;
-    const struct wk_mark *m = &f->mark;
+    const struct wk_owner_mark *m = &f->mark;
     const bool is_replaced = f->has_mark && m->beat == r->replaces;
 
     if (!f->has_mark || is_replaced) {
@@ -233,7 +233,7 @@ static void claim_as_owner(const struct wk_claim_facts *f, struct wk_claim *c)
 static void claim_as_watcher(const struct wk_claim_facts *f, struct wk_claim *c)
 {
     struct im_tenure *r = &c->record;
-    const struct wk_mark *m = &f->mark;
+    const struct wk_owner_mark *m = &f->mark;
 
     c->state = WK_CLAIM_UNPROVEN;
     if (!f->has_mark)

@@ -31,7 +31,7 @@ struct wk_claim_facts {
 
     bool is_bucket;
     bool has_mark;
-    struct wk_mark mark;
+    struct wk_owner_mark mark;
     uint64_t silent_ms; /* The node has seen the mark's beat for so long. */
     bool was_renewed;   /* It has read another beat before, since the cluster took its id. */
     bool renews_now;    /* The process has not renewed the mark yet. */
@@ -45,7 +45,7 @@ struct wk_claim {
     enum wk_claim_state state;
     struct im_tenure record;
     bool writes_mark;
-    struct wk_mark mark;
+    struct wk_owner_mark mark;
 };
 struct wk_claim wk_claim_decide(const struct wk_claim_facts *f);
 /* Whether a node may make a new folder where there is none.  The facts of the place are unused. */
@@ -53,5 +53,5 @@ bool wk_claim_may_create(const struct wk_claim_facts *f);
 /* Whether the mark names this cluster, or is the one that it has decided to take. */
 bool wk_claim_is_named(const struct wk_claim_facts *f);
 /* How often an owner renews a mark. */
-uint64_t wk_claim_period_ms(const struct wk_mark *m);
+uint64_t wk_claim_period_ms(const struct wk_owner_mark *m);
 #endif

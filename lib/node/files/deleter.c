@@ -43,7 +43,7 @@ struct wk_file_deleter {
     bool due[WK_SLOT_COUNT_MAX];
     struct queues *queues;
     /* These belong to the thread. */
-    struct wk_objects bucket;
+    struct wk_file_objects bucket;
     bool is_confirmed; /* The mark has been read in this run, and names this cluster. */
     uint32_t first_slot;
     unsigned failures; /* in a row */
@@ -355,7 +355,7 @@ struct wk_file_figures wk_file_deleter_figures(const wkim_node *n)
 
 static int deleter_erase_in_bucket(struct wk_task *t, const char *prefix, wkim_error *err)
 {
-    struct wk_objects bucket = { .task = t };
+    struct wk_file_objects bucket = { .task = t };
     const int rc = wk_objects_erase(&bucket, wk_str(prefix), err);
 
     wk_objects_close(&bucket);

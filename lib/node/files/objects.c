@@ -32,12 +32,12 @@ struct request {
     struct wk_s3_page *page;
 };
 
-static bool objects_have_versions(const struct wk_objects *o)
+static bool objects_have_versions(const struct wk_file_objects *o)
 {
     return wk_file_ownership(o->task->node).has_versions;
 }
 
-static int objects_open(struct wk_objects *o, wkim_error *err)
+static int objects_open(struct wk_file_objects *o, wkim_error *err)
 {
     if (o->client)
         return WKIM_OK;
@@ -54,7 +54,7 @@ static int objects_open(struct wk_objects *o, wkim_error *err)
     return rc;
 }
 
-void wk_objects_close(struct wk_objects *o)
+void wk_objects_close(struct wk_file_objects *o)
 {
     if (o->client)
         wk_s3_client_free(o->client);
@@ -87,7 +87,7 @@ static int objects_send(struct wk_s3_client *b, const char *url, const struct re
     return WKIM_EINVAL;
 }
 
-static int objects_ask(struct wk_objects *o, const struct request *r, wkim_error *err)
+static int objects_ask(struct wk_file_objects *o, const struct request *r, wkim_error *err)
 {
     struct wk_file_signing s;
     int rc = o->task->stop ? WKIM_ESTOPPED : objects_open(o, err);
@@ -111,8 +111,8 @@ static int objects_ask(struct wk_objects *o, const struct request *r, wkim_error
 enum purpose { FIND_FILE, DELETE_FILES, DELETE_OLD_VERSIONS };
 
 /* Returns how many entries served the purpose, or an error. */
-static int objects_take_page(struct wk_objects *o, const struct wk_s3_page *page, wkim_slice prefix,
-                             enum purpose purpose, wkim_error *err)
+static int objects_take_page(struct wk_file_objects *o, const struct wk_s3_page *page,
+                             wkim_slice prefix, enum purpose purpose, wkim_error *err)
 {
     int taken = 0;
 
@@ -157,7 +157,7 @@ static void objects_exchange(struct wk_buf *a, struct wk_buf *b)
 
 /* A page on which something was deleted is listed again.  That proves the deletions, and needs no
  * marker that names a deleted version.  Returns 1 if FIND_FILE has found one, 0, or an error. */
-static int objects_walk(struct wk_objects *o, wkim_slice prefix, bool of_versions,
+static int objects_walk(struct wk_file_objects *o, wkim_slice prefix, bool of_versions,
                         enum purpose purpose, wkim_error *err)
 {
     struct wk_s3_page page = { 0 }, last = { 0 };
@@ -197,7 +197,7 @@ static int objects_walk(struct wk_objects *o, wkim_slice prefix, bool of_version
 }
 
 /* A store without versions need not be able to list them. */
-static int objects_delete_versions(struct wk_objects *o, wkim_slice prefix, wkim_error *err)
+static int objects_delete_versions(struct wk_file_objects *o, wkim_slice prefix, wkim_error *err)
 {
     wkim_error cause = { 0 };
     const int rc = objects_walk(o, prefix, true, DELETE_FILES, &cause);
@@ -211,7 +211,7 @@ static int objects_delete_versions(struct wk_objects *o, wkim_slice prefix, wkim
 /* ---- files ----------------------------------------------------------------------------------- */
 
 /* Each DELETE of a hidden object would add a marker, and a failed deletion is repeated for good. */
-int wk_objects_delete(struct wk_objects *o, wkim_slice id, wkim_error *err)
+int wk_objects_delete(struct wk_file_objects *o, wkim_slice id, wkim_error *err)
 {
     int rc =
         objects_have_versions(o) ? objects_ask(o, &(struct request){ HAS, .name = id }, err) : 1;
@@ -222,24 +222,25 @@ int wk_objects_delete(struct wk_objects *o, wkim_slice id, wkim_error *err)
 }
 
 /* Avatars and older files have no record, so only a listing finds them. */
-int wk_objects_erase(struct wk_objects *o, wkim_slice prefix, wkim_error *err)
+int wk_objects_erase(struct wk_file_objects *o, wkim_slice prefix, wkim_error *err)
 {
     const int rc = objects_walk(o, prefix, false, DELETE_FILES, err);
 
     return rc == WKIM_OK ? objects_delete_versions(o, prefix, err) : rc;
 }
 
-int wk_objects_have_file(struct wk_objects *o, wkim_error *err)
+int wk_objects_have_file(struct wk_file_objects *o, wkim_error *err)
 {
     return objects_walk(o, WK_LIT(""), false, FIND_FILE, err);
 }
 
-int wk_objects_get(struct wk_objects *o, const char *name, struct wk_buf *out, wkim_error *err)
+int wk_objects_get(struct wk_file_objects *o, const char *name, struct wk_buf *out, wkim_error *err)
 {
     return objects_ask(o, &(struct request){ GET, .name = wk_str(name), .body = out }, err);
 }
 
-int wk_objects_replace(struct wk_objects *o, const char *name, wkim_slice text, wkim_error *err)
+int wk_objects_replace(struct wk_file_objects *o, const char *name, wkim_slice text,
+                       wkim_error *err)
 {
     const int rc =
         objects_ask(o, &(struct request){ PUT, .name = wk_str(name), .text = text }, err);

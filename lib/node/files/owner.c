@@ -239,7 +239,8 @@ static int owner_read_mark(struct wk_file_owner *o, struct wk_claim_facts *f, wk
     return rc == WKIM_ENOTFOUND ? WKIM_OK : rc;
 }
 
-static int owner_write_mark(struct wk_file_owner *o, const struct wk_mark *mark, wkim_error *err)
+static int owner_write_mark(struct wk_file_owner *o, const struct wk_owner_mark *mark,
+                            wkim_error *err)
 {
     struct wk_buf text = WK_BUF_INIT;
     int rc = WKIM_ENOMEM;

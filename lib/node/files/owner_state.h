@@ -11,7 +11,7 @@ struct wk_file_owner {
     pthread_mutex_t asking; /* The thread holds it while it calls the node. */
     _Atomic bool has_signed;
     /* These belong to the thread. */
-    struct wk_objects bucket;
+    struct wk_file_objects bucket;
     struct im_tenure unstored; /* the record below level 9 */
     uint64_t inode, started_ms, held_id;
     bool is_moved, was_below_level, has_renewed;

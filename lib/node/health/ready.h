@@ -35,7 +35,7 @@ bool wk_node_reaches_enough(wkim_node *n);
 bool wk_node_is_full(const wkim_node *n);
 bool wk_node_has_other_members(wkim_node *n); /* which a proxy could try instead */
 
-enum wk_refused {
+enum wk_refusal_kind {
     WK_REFUSED_FULL,        /* limits.maxConnections, or no file descriptor */
     WK_REFUSED_UNAVAILABLE, /* the user's slot could not take the login */
     WK_REFUSED_LIMIT,       /* another key of limits.* */

@@ -5,14 +5,14 @@
 #include <stdbool.h>
 #include <wkim/node.h>
 
-struct wk_remote {
+struct wk_remote_node {
     /* arguments: the addresses of the parameters between the node and the queue. */
-    int (*call)(struct wk_remote *remote, const char *function, bool repeatable,
+    int (*call)(struct wk_remote_node *remote, const char *function, bool repeatable,
                 const void *const *arguments, wkim_queue *q, uint64_t tag);
     /* A function without a queue.  Blocks, and returns its result or an error. */
-    int64_t (*query)(struct wk_remote *remote, const char *function, void *out);
-    int (*stop)(struct wk_remote *remote, int timeout_ms);
-    void (*destroy)(struct wk_remote *remote);
+    int64_t (*query)(struct wk_remote_node *remote, const char *function, void *out);
+    int (*stop)(struct wk_remote_node *remote, int timeout_ms);
+    void (*destroy)(struct wk_remote_node *remote);
 };
 
 struct wk_remote_reply {

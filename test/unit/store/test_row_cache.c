@@ -320,7 +320,7 @@ static void a_nodes_probes_and_small_reads_use_it(void **state)
     const struct wk_store_options node = { .cache_bytes = 1u << 20, .write_queue = true };
     struct fixture *f = back.f = *state;
     struct wk_buf value = WK_BUF_INIT;
-    struct wk_probe probe;
+    struct wk_store_probe probe;
 
     fixture_close(f);
     assert_int_equal(wk_store_open(&f->store, f->path, &node, NULL), WKIM_OK);

@@ -119,11 +119,6 @@ static bool status_await(const wkim_config *cfg, const struct wk_options *o, str
         status_clear(s);
         const long code = status_ask_barrier(cfg, left_ms, left_ms > 0, &s->all);
 
-        if (code == 200 && !json_is_boolean(json_object_get(s->all, "at_rest"))) {
-            fprintf(stderr, "wkim-server: the server is of an earlier release, which cannot "
-                            "wait: ask a node of this release, or leave out --wait\n");
-            return false;
-        }
         if (!s->all && left_ms <= 0)
             return false;
         if (code >= 400 && code < 500) /* The next request prints the refusal. */

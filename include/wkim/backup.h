@@ -198,8 +198,8 @@ typedef struct wkim_restore_options {
      * the cause. */
     int32_t lost_files;
     /* Not 0: the result is a copy for a trial.  It never deletes attachments, sends no webhooks or
-     * notifications, and makes no backups.  It is at the newest feature level, which `node` must
-     * have reached.  A folder that another cluster has filled gets no attachments. */
+     * notifications, and makes no backups.  A folder that another cluster has filled gets no
+     * attachments. */
     int32_t rehearsal;
     int32_t reserved2;
     /* Called with sentences for the operator about what is newer than the backup; may be NULL. */

@@ -71,8 +71,8 @@ typedef struct wkim_group_request {
     int64_t expires_at;   /* Unix time in seconds at which the code ends; 0: never */
     int32_t approval;     /* not 0: the code shows the group and its owner, but admits nobody */
     int32_t history;      /* SETTINGS, by the owner: enum wkim_group_history; 0 keeps it */
-    /* SETTINGS of a group, by the back-end only, from feature level 9: a link to what the group is
-     * about.  Its scheme is http, https, mailto or tel.  An empty one keeps the stored link. */
+    /* SETTINGS of a group, by the back-end only: a link to what the group is about.  Its scheme is
+     * http, https, mailto or tel.  An empty one keeps the stored link. */
     wkim_slice url;
     int32_t remove_url; /* not 0: the group has no link afterwards */
     int32_t reserved2;

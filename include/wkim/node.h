@@ -252,9 +252,9 @@ WKIM_API int wkim_node_verify(wkim_node *n, int action, wkim_queue *q, uint64_t 
 /* Removes from this node's files all that has been deleted in the cluster so far, and answers when
  * that is done.  It rewrites the tables, so it can take long.  WKIM_EBUSY: a scrub is running. */
 WKIM_API int wkim_node_scrub(wkim_node *n, wkim_queue *q, uint64_t tag);
-/* The feature level of the cluster: level N allows the features of release 0.N
- * (docs/operations/upgrade.md).  It is 0 until the node has started and has a cluster.  A call that
- * needs a higher level fails with WKIM_EUNSUPPORTED.  Any thread. */
+/* The feature level of the cluster (docs/operations/upgrade.md#feature-levels).  It is 0 until the
+ * node has started and has a cluster.  A call that needs a higher level fails with
+ * WKIM_EUNSUPPORTED.  Any thread. */
 WKIM_API uint32_t wkim_node_level(const wkim_node *n);
 /* What is to change; the cluster then moves towards it by itself, one step at a time, and tells in
  * wkim_node_cluster what is left.  Who is refused hears why in wkim_reply_error. */

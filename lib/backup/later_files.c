@@ -42,7 +42,7 @@ static int later_put_file_row(const struct counting *c, uint8_t table, wkim_slic
     const struct wk_later *l = c->later;
     int rc = row_take->oom ? WKIM_ENOMEM : WKIM_OK;
 
-    if (rc == WKIM_OK && c->head->level >= IM_FILE_STRAY_LEVEL)
+    if (rc == WKIM_OK)
         rc = l->put(l->user, c->head->slot_count - 1, table, key, wk_buf_slice(row_take));
     wk_buf_fini(row_take);
     return rc;

@@ -7,6 +7,8 @@
 #define WK_MARK_NAME "meta/owner"
 #define WK_MARK_DAMAGED 1 /* No real id has this value. */
 #define WK_CLAIM_LEASE_S 3600
+/* The writer of a mark with a lower level may have rolled back to a release that renews nothing. */
+#define WK_MARK_PROMISING_LEVEL 9
 
 /* The mark in the folder or bucket.  No id is 0. */
 struct wk_owner_mark {
@@ -16,7 +18,7 @@ struct wk_owner_mark {
     uint64_t rival;     /* This cluster says that the place is its own, unless it is 0. */
     uint64_t dismissed; /* The operator has decided against this cluster, unless it is 0. */
     uint64_t lease_s;   /* The owner renews the mark many times within this time. */
-    uint64_t level;     /* Below 9 the owner may roll back to a release that renews nothing. */
+    uint64_t level;     /* This was the owner's feature level. */
 };
 void wk_mark_format(struct wk_buf *out, const struct wk_owner_mark *m);
 /* Text that is no mark gives a mark of no known place and owner. */

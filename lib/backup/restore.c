@@ -398,8 +398,6 @@ static int restore_store(struct restore *r, const char *path)
     r->state.backup = wk_backup_head_id(&r->newest);
     if (r->newest.level < WK_LEVEL_FLOOR)
         r->newest.level = WK_LEVEL_FLOOR;
-    if (r->is_rehearsal) /* An earlier release would take the copy for the original. */
-        r->newest.level = WK_LEVEL_NEWEST;
     if (rc == WKIM_OK)
         rc = wk_store_raise_level(store, r->newest.level, r->err);
     if (rc == WKIM_OK)

@@ -8,10 +8,9 @@
 #define WK_BASE_LEVEL_H
 #include <wkim/version.h>
 
-#define WK_LEVEL_FLOOR 8u
-#define WK_LEVEL_FLOOR_RELEASE "0.9.0" /* the first release that supports the floor */
-#define WK_LEVEL_FLOOR_MANUAL "docs/operations/upgrade.md#from-080-or-earlier"
-#define WK_LEVEL_9 9u /* release 0.10 */
+#define WK_LEVEL_FLOOR 9u
+#define WK_LEVEL_FLOOR_RELEASE "0.10.0" /* the first release that supports the floor */
+#define WK_LEVEL_FLOOR_MANUAL "docs/operations/upgrade.md#below-the-floor"
 #define WK_LEVEL_NEWEST ((unsigned)WKIM_FEATURE_LEVEL)
 
 /* A release as nodes tell it to each other.  It is only displayed; the level decides. */

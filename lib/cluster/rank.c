@@ -99,7 +99,8 @@ bool wk_rank_may_receive(struct wk_slot *s, const struct wk_raft_msg *m)
     if (better && m->type == WK_RAFT_MSG_PREVOTE && m->index < wk_raft_last_index(s->raft) &&
         !rank_lost_log(s))
         s->standing.abstains_ms = s->shard->now_ms;
-    return !better || m->type != WK_RAFT_MSG_TIMEOUT_NOW; /* an earlier release may send it */
+    /* A leader that has not yet heard of the loss may try to hand the slot to this replica. */
+    return !better || m->type != WK_RAFT_MSG_TIMEOUT_NOW;
 }
 
 /* A core that has forgotten entries which it acknowledged fails on its leader's next message. */

@@ -63,16 +63,11 @@ bool wk_report_read(struct wk_report *r, wkim_slice bytes)
     r->slow = wk_cursor_u8(&c);
     r->hung = wk_cursor_u8(&c);
     r->isolated = wk_cursor_u8(&c);
-    if (c.bad) { /* it knows only of its syncs */
-        r->slow = r->declines;
-        r->hung = r->declines && r->us[WK_RESOURCE_SYNC] / 1000 >= WK_VITALS_HUNG_MS;
-    }
     r->worst_us = wk_cursor_u32(&c);
     r->paused_us = wk_cursor_u32(&c);
     for (size_t i = 0; i < 2; i++) {
         r->steady[i].node = wk_cursor_u16(&c);
         r->steady[i].worst_us = wk_cursor_u32(&c);
     }
-    r->has_steady = !c.bad;
-    return true;
+    return !c.bad;
 }

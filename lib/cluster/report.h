@@ -6,10 +6,8 @@
  *   u8 whether it declines to lead, u32 own us and u32 peers' us when its syncs were found slow
  *   u8 bytes left out, str rest of the bitmap of the members to which it has a working connection
  *   str for each member to which it has none: u16 node, u16 relay, u8 enum lack
- * Release 0.4.0 stops here.
  *   u32 us of its reads, of its shards, and of its best path
  *   u8 bits of its slow resources, u8 of those that hang, u8 whether it is isolated
- * Release 0.5.0 stops here.
  *   u32 us of the longest recent wait for its reads or shards, u32 us of a pause just ended
  *   twice, for its two steadiest direct paths: u16 node or 0, u32 us of the worst recent delay */
 #ifndef WK_CLUSTER_REPORT_H
@@ -29,7 +27,6 @@ struct wk_report {
     bool isolated; /* none of its paths works, while others do */
     uint8_t slow, hung;
     uint32_t worst_us, paused_us;
-    bool has_steady; /* its release reports them */
     struct wk_steady_path {
         uint16_t node;
         uint32_t worst_us;
@@ -39,6 +36,6 @@ struct wk_report {
 };
 
 void wk_report_write(const struct wk_report *r, const struct wk_slow *syncs, struct wk_buf *out);
-/* False: it is malformed.  Fields that the sender's release lacks are zero. */
+/* False: it is malformed. */
 bool wk_report_read(struct wk_report *r, wkim_slice bytes);
 #endif

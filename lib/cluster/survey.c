@@ -618,7 +618,7 @@ static uint32_t survey_steady_us(const struct wk_survey *s, const struct wk_repo
 {
     const struct wk_steady_path *path = &r->steady[r->steady[0].node == s->self];
 
-    return !r->has_steady ? 0 : path->node ? path->worst_us : LOST_US;
+    return path->node ? path->worst_us : LOST_US;
 }
 
 /* Peers are judged by their recent worst.  That outlasts this node's own trouble, so a fault that

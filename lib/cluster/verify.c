@@ -114,8 +114,6 @@ static void verify_add_bad_row(struct wk_verify *v, struct wk_slot *s, uint8_t t
     wk_log(v->cluster->opt.log, WK_LOG_ERROR, "cluster", "row_damaged",
            "slot=%u table=%u text=\"a stored value does not decode\"", s->id, table);
     v->saved_ms = 0;
-    if (s->repair.refilled && s->repair.due)
-        return; /* An older release may send the same row again and again, so this is no news. */
     verify_news(v);
     if (v->pass.finished_ms)
         verify_begin_pass(v);

@@ -4,7 +4,7 @@
 #include <stdbool.h>
 #include <wkim/config.h>
 
-/* The key that selected the behaviour of 0.9.0.  Health reports have a member of that name. */
+/* The key that selected the behaviour of 0.9.0. */
 #define WK_CHANGES_KEY "defaults"
 
 /* Whether the configuration leaves this key to a default that 0.9.0 did not give it. */

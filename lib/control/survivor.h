@@ -1,7 +1,7 @@
 /* What the node that runs a recovery (recovery.c) asks of each survivor (survivor.c).
  *
  * A request of WK_CONTROL_RECOVER is u8 step, u64 ballot, and what the step names.  None of this is
- * stored.  Earlier releases answer WKIM_EUNSUPPORTED. */
+ * stored. */
 #ifndef WK_CONTROL_SURVIVOR_H
 #define WK_CONTROL_SURVIVOR_H
 #include "control/internal.h"

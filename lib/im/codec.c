@@ -1,9 +1,7 @@
 /* What an id tells, and bytes that requests and answers share: the prefix of a SEND, the key of a
  * channel, rows. */
 #include "im/internal.h"
-#include "base/json_write.h"
 #include "im/stored_key.h"
-#include "proto/hints.h"
 
 uint32_t im_channel_slot(const struct wk_cluster *c, uint8_t type, wkim_slice stored_id)
 {
@@ -56,44 +54,12 @@ int im_send_read(struct im_send_head *h, struct wk_record *r, wkim_channel_id *c
     return wk_uid_fits(r->from_uid) && wk_channel_id_fits(ch) ? WKIM_OK : WKIM_ETOOBIG;
 }
 
-/* Releases before 0.8.0 know no targets, and would give the event to every connection.  So they
- * find an ordinary hint, or a page that every client has passed already.  The real id, and the data
- * of a page, come at the end, which those releases forward without reading it. */
-static void codec_put_targeted(struct wk_buf *out, const struct im_event_push *e,
-                               const struct wk_target *target)
-{
-    const bool is_page = wk_slice_eq(e->event.type, WK_LIT(WK_HINTS_CHANGES));
-    struct wk_buf past = WK_BUF_INIT;
-
-    if (is_page) {
-        wk_buf_printf(&past, "{\"channel_id\":");
-        wk_json_string(&past, target->channel_id);
-        wk_buf_printf(&past, ",\"channel_type\":%u,\"from\":\"%016d\",\"to\":\"%016d\"}",
-                      target->channel_type, 0, 0);
-    }
-    wk_buf_str(out, WK_LIT(""));
-    wk_buf_str(out, e->event.type);
-    wk_buf_str(out, is_page ? wk_buf_slice(&past) : e->event.data);
-    wk_buf_u64(out, e->message_seq);
-    wk_buf_u8(out, e->not_for_visitors);
-    wk_buf_str(out, e->event.id);
-    wk_buf_str(out, is_page ? e->event.data : WK_LIT(""));
-    out->oom |= past.oom;
-    wk_buf_fini(&past);
-}
-
 void im_event_push_encode(struct wk_buf *out, const struct im_event_push *e)
 {
-    struct wk_target target;
-
     wk_buf_u8(out, e->channel_type);
     wk_buf_str(out, e->stored_id);
     wk_buf_str(out, e->only);
     wk_buf_u64(out, (uint64_t)e->event.timestamp);
-    if (wk_hints_target(&e->event, &target)) {
-        codec_put_targeted(out, e, &target);
-        return;
-    }
     wk_buf_str(out, e->event.id);
     wk_buf_str(out, e->event.type);
     wk_buf_str(out, e->event.data);
@@ -118,6 +84,7 @@ int im_event_push_decode(struct im_event_push *e, wkim_slice in)
         e->message_seq = wk_cursor_u64(&c);
         e->not_for_visitors = wk_cursor_u8(&c);
     }
+    /* 0.10.0 puts the id of a targeted event, and the data of a page, here behind a decoy. */
     if (wk_cursor_left(&c)) {
         e->event.id = wk_cursor_str(&c);
         const wkim_slice page = wk_cursor_str(&c);

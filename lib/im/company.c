@@ -107,8 +107,7 @@ static int company_take_answers(struct asking *a, struct wk_scatter *s)
     for (uint32_t slot = 0; slot < wk_cluster_slot_count(a->cluster); slot++) {
         const int rc = wk_scatter_code_of(s, slot);
 
-        /* A leader of the previous release cannot tell, so its chats show nobody. */
-        if (rc != WKIM_OK && rc != WKIM_EUNSUPPORTED)
+        if (rc != WKIM_OK)
             return rc;
     }
     wk_buf_clear(&a->missing);

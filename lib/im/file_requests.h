@@ -85,10 +85,9 @@ IM_REQUEST(im_file, IM_FILE_FIELDS)
     X(u8, format) X(varint, files) X(varint, bytes) X(varint, deleting) X(varint, changes)
 IM_REQUEST(im_file_totals, IM_FILE_TOTALS_FIELDS)
 
-/* A stray is a file whose record a restore has lost.  Its id does not tell its channel, so from
- * this feature level it has a record with an empty key, in the last slot.  That record only counts
- * the file, and lets it be deleted. */
-#define IM_FILE_STRAY_LEVEL 9
+/* A stray is a file whose record a restore has lost.  Its id does not tell its channel, so it has a
+ * record with an empty key, in the last slot.  That record only counts the file, and lets it be
+ * deleted. */
 static inline bool im_file_is_stray(const struct im_file *f)
 {
     return !f->key.id.n;

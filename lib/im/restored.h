@@ -39,9 +39,7 @@ IM_REQUEST(im_restore_page, IM_RESTORE_PAGE)
 /* clang-format on */
 
 /* The restore has left the rest to the cluster, which opens when its waiting erasures have removed
- * their rows (node/removal/eraser.c).  A running cluster gets into this state from this feature
- * level. */
-#define IM_RESTORE_ERASES_LEVEL 9
+ * their rows (node/removal/eraser.c). */
 static inline bool im_restore_is_erasing(const struct im_restore_state *s)
 {
     return s->phase == IM_RESTORE_WHOLE && !s->owner;

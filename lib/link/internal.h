@@ -83,7 +83,6 @@ struct wk_link_node {
     struct wk_link_status status;
     uint64_t refused_ms; /* of status.refusal; 0: there is none */
     uint64_t garbled_ms; /* when its host last dialled and was not understood; 0: never */
-    uint64_t secret; /* wk_peer_id of the present link; 0: there is none */
     struct wk_peer_address hosts[WK_DIAL_ADDRESSES]; /* where it is dialled */
     uint8_t n_hosts;
     struct wk_peer_address linked_from; /* its newest link */

@@ -2,7 +2,6 @@
  * of their link. */
 #include "link/link.h"
 #include "base/mem.h"
-#include "crypto/crypto.h"
 #include "link/internal.h"
 #include "link/tls.h"
 
@@ -153,29 +152,6 @@ int wk_links_set_tokens(struct wk_links *l, wkim_slice token, wkim_slice previou
     l->token_optional = optional;
     pthread_mutex_unlock(&l->lock);
     return WKIM_OK;
-}
-
-static int link_digest(uint64_t secret, wkim_slice token)
-{
-    uint8_t mac[32];
-
-    wk_hmac_sha256(mac, wk_slice(&secret, sizeof(secret)), &token, 1);
-    return mac[0] << 16 | mac[1] << 8 | mac[2];
-}
-
-bool wk_links_tokens(struct wk_links *l, uint16_t node, struct wk_link_tokens *out)
-{
-    const struct wk_link_node *n = link_find(l, node);
-
-    pthread_mutex_lock(&l->lock);
-    const uint64_t secret = n ? n->secret : 0;
-    const struct wk_buf *previous = l->previous_token.n ? &l->previous_token : &l->token;
-    *out = (struct wk_link_tokens){ .none = link_digest(secret, wk_str("")),
-                                    .current = link_digest(secret, wk_buf_slice(&l->token)),
-                                    .previous = link_digest(secret, wk_buf_slice(previous)),
-                                    .optional = l->token_optional };
-    pthread_mutex_unlock(&l->lock);
-    return secret != 0;
 }
 
 int wk_links_peer(struct wk_links *l, uint16_t node, wkim_slice addresses)

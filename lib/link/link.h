@@ -85,13 +85,6 @@ const struct wk_transport *wk_links_transport(const struct wk_links *l);
 int wk_links_say(struct wk_links *l, const struct wk_peer_hello *hello);
 /* Replaces the join tokens for new connections; open links stay.  WKIM_OK or WKIM_ENOMEM */
 int wk_links_set_tokens(struct wk_links *l, wkim_slice token, wkim_slice previous, bool optional);
-/* Digests of this node's join tokens, keyed with a secret of one link.  Those of its two ends can
- * be compared, and give nobody else anything to guess a token from. */
-struct wk_link_tokens {
-    int none, current, previous; /* none: of the empty token; without a previous one, `current` */
-    int optional;
-};
-bool wk_links_tokens(struct wk_links *l, uint16_t node, struct wk_link_tokens *out); /* if linked */
 /* Where a node can be dialled: "host:port" of names and addresses, separated by blanks.  Replaces
  * what was told before; addresses that worked are kept until new ones do.  Empty: it is not
  * dialled, but may dial.  WKIM_OK, WKIM_EINVAL or WKIM_ENOMEM */

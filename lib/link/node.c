@@ -27,7 +27,6 @@ static void node_note(struct wk_link_node *n, const struct wk_peer_address *a,
         n->linked_from = *a;
         n->refused_ms = n->garbled_ms = 0;
     }
-    n->secret = n->link ? wk_peer_id(n->main->peer) : 0;
     n->status.twin_first_ms = n->status.twin_last_ms = 0;
     wk_link_address_text(a, n->status.address);
     if (why && !was_up)

@@ -93,13 +93,7 @@ static int recovery_check_missing(const struct check *c, const struct wk_members
                        n->id, seen);
     if (wk_node_set_has(&c->plan->named, n->id))
         return seen ? recovery_refuse_answering(c, n->id) : WKIM_OK;
-    if (r && r->code == WKIM_EUNSUPPORTED && seen) {
-        c->plan->verdict = WK_RECOVERY_BLOCKED;
-        return wk_fail(c->err, WKIM_EDENIED,
-                       "node %u runs an older release: install this one there, and restart it",
-                       n->id);
-    }
-    if (r && (r->code == WKIM_OK || r->code == WKIM_EUNSUPPORTED))
+    if (r && r->code == WKIM_OK)
         return wk_fail(c->err, WKIM_EDENIED,
                        "node %u runs without its data: mount its disk, or name it too if the data "
                        "is lost for good",

@@ -49,7 +49,7 @@ uint16_t wk_members_refuser(const struct wk_members *m, uint16_t dialled,
 
 struct wk_recovery_report {
     uint16_t node;
-    int code; /* WKIM_EUNSUPPORTED: an older release; any other error: no answer */
+    int code; /* Any error means that the node has not answered. */
     uint8_t uuid[WK_MEMBERS_UUID_BYTES];
     uint64_t version;        /* of the metadata that it acts on */
     uint64_t term;           /* covers those of all slots, as far as it has heard */

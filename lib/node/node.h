@@ -393,6 +393,7 @@ struct wkim_node {
     _Atomic bool started;
     _Atomic uint64_t imported_epoch; /* the content epoch of an import since the start, or 0 */
     _Atomic uint32_t level;        /* level.c: wkim_node_level */
+    _Atomic bool was_below_floor;  /* Its data or its cluster has had a lower level in this run. */
     struct wk_last_members *last_members;
     bool lacks_id;                 /* id.c: it does nothing but ask for one ... */
     _Atomic bool has_new_id;       /* ... and counts when the node starts again */

@@ -95,10 +95,7 @@ bool wk_client_cors(struct wk_req *r)
 {
     wk_answer_field(r, "Cache-Control", "no-store");
     wk_answer_field(r, "Vary", "Origin");
-    /* Without this header, the adapter of release 0.9.0 keeps its older behaviour. */
-    wk_answer_field(r, "X-WK-Defaults", "0.7");
-    return cors_answer(r, "GET, POST",
-                       "X-WK-Content-Epoch, Retry-After, X-WK-Defaults, X-WK-Upgrade-Needed");
+    return cors_answer(r, "GET, POST", "X-WK-Content-Epoch, Retry-After, X-WK-Upgrade-Needed");
 }
 
 bool wk_client_cors_for_files(struct wk_req *r)

@@ -60,8 +60,5 @@ void wk_check_clock(wkim_node *n, const struct wk_status *s, json_t *list);
 /* sign_in.c: this node's sign-in, and the nodes that accept other JWTs than the rest */
 void wk_check_sign_in(wkim_node *n, long long id, json_t *list);
 void wk_check_sign_in_keys(const struct wk_status *s, const json_t *answers, json_t *list);
-/* behaviour.c: reports the nodes of 0.9.0 that are more open than this one */
-void wk_check_behaviour(const wkim_node *n, const struct wk_status *s, const json_t *answers,
-                        json_t *list);
 
 #endif

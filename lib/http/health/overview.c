@@ -11,7 +11,6 @@
 #include "http/manager/relay.h"
 #include "http/manager/respond.h"
 #include "http/route.h"
-#include "node/settings/behaviour.h"
 #include "node/node.h"
 #include "node/peers/replication.h"
 
@@ -150,7 +149,6 @@ static json_t *overview_problems(struct wk_monitor *m, const struct wk_status *s
         if (id != s->node && wk_status_linked(s, (uint64_t)id))
             overview_judge_answer(json_array_get(answers, i), all);
     }
-    wk_check_behaviour(m->http->node, s, answers, all);
     wk_check_sign_in_keys(s, answers, all);
     return all;
 }
@@ -374,11 +372,8 @@ void wk_operator_overview_node(struct wk_req *r)
         return;
     json_t *report = wk_monitor_report(wk_operator_of(r)->monitor, r->cluster, FRESH_MS);
 
-    if (r->relayed) {
-        json_object_set_new(report, "link_digests", wk_report_tokens(wk_req_node(r), r->cluster));
-        json_object_set_new(report, "behaviour", wk_report_behaviour(wk_req_node(r)->cfg));
+    if (r->relayed)
         json_object_set_new(report, "sign_in", wk_node_verifier_report(wk_req_node(r)));
-    }
     wk_respond(r, 200, report);
 }
 

@@ -4,7 +4,7 @@
  * of all nodes, and no node sees a fault of its own.  Each node therefore reports digests of what
  * it accepts (jwt/clients.c), and the overview compares them.  Keys differ during every rotation,
  * which is harmless while the nodes share a key and nobody uses the others.  Nodes without replicas
- * check no tokens, and those of 0.8.0 and earlier report nothing, so both are left out. */
+ * check no tokens, so they are left out. */
 #include "http/health/monitor.h"
 
 #include <string.h>

@@ -1,5 +1,5 @@
 /* GET /cluster/status.  With `wait`, it asks all members for their status until the barrier is
- * passed (node/health/barrier.c).  The previous release answers that without its report. */
+ * passed (node/health/barrier.c). */
 #include "http/health/monitor.h"
 
 #include "base/clock.h"

@@ -189,46 +189,6 @@ void wk_manager_connections(struct wk_req *r)
         connections_gather(page, query, cursor, connections_answer);
 }
 
-static void connections_kicked(struct wk_http_call *c, const wkim_reply *reply)
-{
-    struct wk_page *page = c->req->state;
-
-    if (!c->req->answered && !wk_answer_failed(c, reply))
-        wk_many_next(&page->many, c);
-}
-
-static int connections_kick_row(struct wk_req *r, struct wk_http_call *c, size_t i)
-{
-    const struct wk_page *page = r->state;
-    const json_t *row = json_array_get(page->rows, i);
-
-    return wk_req_try(c, connections_kicked,
-                      wk_conn_kick(wk_req_node(r), (uint64_t)wk_doc_int(row, "node_id"),
-                                   wk_json_member(row, "uid"), wk_doc_int(row, "id"), false, true,
-                                   wk_req_queue(r), WKIM_TAG(c)));
-}
-
-static void connections_all_kicked(struct wk_page *page)
-{
-    wk_respond(page->req, 200,
-               json_pack("{s:i, s:O}", "status", 200, "unreachable",
-                         json_object_get(page->response, "unreachable")));
-}
-
-static void connections_kick_all(struct wk_page *page)
-{
-    if (connections_merge(page, SIZE_MAX))
-        wk_page_each(page, json_array_size(page->rows), connections_kick_row,
-                     connections_all_kicked);
-}
-
-void wk_step_disconnect(struct wk_page *page, wkim_slice uid)
-{
-    const wkim_conn_page query = { .size = sizeof(query), .uid = uid, .exact_uid = 1 };
-
-    connections_gather(page, query, wk_text_slice(NULL), connections_kick_all);
-}
-
 struct kick_body {
     wkim_slice uid, id;
     uint64_t node_id;

@@ -5,9 +5,6 @@
 
 #include "http/manager/page.h"
 
-/* connections.c: disconnects a banned user from all nodes and answers.  Replaces page->own. */
-void wk_step_disconnect(struct wk_page *page, wkim_slice uid);
-
 /* users.c: adds conn_count and online_device_count to rows of users or devices. */
 void wk_step_count_online(struct wk_page *page, wk_page_step *next);
 

@@ -253,16 +253,10 @@ void wk_manager_user_kick(struct wk_req *r)
                                     WKIM_TAG(&r->call)));
 }
 
-/* The ban itself ends the connections, unless a node of the previous release leads the slot.  This
- * step reaches those too, and names the nodes that did not answer. */
+/* The ban itself ends the connections. */
 static void users_ban_stored(struct wk_page *page)
 {
-    const struct wk_flag_change *change = page->own;
-
-    if (change->set)
-        wk_step_disconnect(page, change->channel_id);
-    else
-        wk_answer_ok(page->req);
+    wk_answer_ok(page->req);
 }
 
 void wk_manager_user_ban(struct wk_req *r)

@@ -131,6 +131,5 @@ void wk_upload_begin(struct wk_transfer *t)
 {
     WK_ASSERT(t->req->head.length > 0);
     t->left = t->req->head.length;
-    t->grant.with_digest = wk_file_digests_are_on(wk_req_node(t->req));
     wk_transfer_work(t, upload_open, upload_on_opened);
 }

@@ -53,7 +53,6 @@ struct im_event {
     wkim_slice given_type;             /* as the caller wrote it, for clients; empty: type */
     wkim_slice payload;                /* JSON as given */
     wkim_slice delta, snapshot, error; /* out of the payload */
-    /* A leader of 0.6.0 or earlier ignores these four. */
     uint16_t second_half, first_half; /* of UTF-16 pairs, before and after the text: half.c */
     bool allows_longer;               /* wkim_event.allow_longer */
     bool must_withdraw;               /* it is refused if it comes too late to withdraw the text */

@@ -4,7 +4,6 @@
 
 #include "im/channel/channel.h"
 #include "im/channel/revision.h"
-#include "im/level.h"
 #include "store/row_range.h"
 #include "store/uncommitted.h"
 
@@ -103,8 +102,7 @@ static bool links_name_any(wkim_slice payload, wkim_slice file_ids)
 
 bool im_files_doubt_time(const struct im *im, wkim_slice payload, wkim_slice file_ids)
 {
-    return wk_clock_is_in_doubt(im->opt.clock) && im_level(im) >= WK_LEVEL_9 &&
-           links_name_any(payload, file_ids);
+    return wk_clock_is_in_doubt(im->opt.clock) && links_name_any(payload, file_ids);
 }
 
 /* As im_file_id_next, but only for the files of this channel. */

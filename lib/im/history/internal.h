@@ -11,9 +11,8 @@ int im_history_each(struct im_slot *is, wkim_slice in, bool over,
 /* Whether that is a job for im_read_slowly.  @shard of the slot */
 bool im_history_each_is_slow(struct im_slot *is, wkim_slice in);
 /* recall.c: what all nodes remember of a message.  An item is u8 kind (enum im_recent_kind), varint
- * wall_ms and a str.  The str of SENT is u64 message_id, u64 seq, u64 row, key, and u32 sender,
- * which release 0.9.0 neither sends nor reads; of REFUSED: JSON; of the others, which are found by
- * message_id only: u32 what. */
+ * wall_ms and a str.  The str of SENT is u64 message_id, u64 seq, u64 row, key, and u32 sender;
+ * of REFUSED: JSON; of the others, which are found by message_id only: u32 what. */
 #define IM_REFUSALS_TOLD 10u /* the newest */
 struct im_recall {
     struct im_slot *is;

@@ -14,7 +14,6 @@
 #include "im/command/command.h"
 #include "im/deliver/pace.h"
 #include "im/stream_requests.h"
-#include "im/level.h"
 #include "im/message/gate.h"
 #include "im/message/internal.h"
 #include "im/message/tombstone.h"
@@ -302,8 +301,8 @@ static void message_mark(struct im_slot *is, struct im_channel *ch, uint8_t *req
 {
     const bool to_list = h->bits & IM_SEND_LIST;
 
-    if (is->im->opt.unread_after_ms && im_level(is->im) >= WK_LEVEL_9 && !to_list &&
-        message_calls_for_attention(r) && wk_slice_eq(r->channel_id, im_channel_id(ch)))
+    if (is->im->opt.unread_after_ms && !to_list && message_calls_for_attention(r) &&
+        wk_slice_eq(r->channel_id, im_channel_id(ch)))
         message_remind_later(is, ch);
     request[0] = message_leader_bits(is, h->bits, r, known);
     if (ch->row.open && !to_list)

@@ -1,6 +1,5 @@
 #include "node/reply.h"
 #include "base/hash.h"
-#include "base/level.h"
 #include "base/limits.h"
 #include "im/answer.h"
 #include "im/state_requests.h"
@@ -287,10 +286,9 @@ int wkim_command_bind(wkim_node *n, wkim_slice uid, wkim_slice channel_id, uint8
         wk_buf_fini(&sid);
         return rc;
     }
-    const uint8_t grant = wkim_node_level(n) >= WK_LEVEL_9 ? IM_CONV_BIND : IM_CONV_SHOW;
     wk_buf_str(&in, uid);
     im_channel_key_encode(&in, channel_type, wk_buf_slice(&sid));
-    wk_buf_u8(&in, bind ? grant : IM_CONV_DROP);
+    wk_buf_u8(&in, bind ? IM_CONV_BIND : IM_CONV_DROP);
     wk_buf_u64(&in, 0);
     wk_buf_u64(&in, wk_clock_wall_ms(n->clock));
     wk_buf_fini(&sid);

@@ -4,13 +4,11 @@
 #include <stdio.h>
 #include <stdlib.h>
 #include "base/hex.h"
-#include "base/level.h"
 #include "crypto/crypto.h"
 #include "im/channel/roles.h"
 #include "im/profile.h"
 #include "node/service/client.h"
 #include "node/service/flags.h"
-#include "node/peers/level.h"
 #include "node/service/people.h"
 #include "node/service/rooms.h"
 
@@ -549,8 +547,6 @@ int wkim_group_change(wkim_node *n, const wkim_group_request *request, wkim_queu
         rc = group_take_code(&r.code, code, g.code);
     if (rc == WKIM_OK)
         rc = group_check_action(n, &r);
-    if (rc == WKIM_OK && r.sets_url)
-        rc = wk_api_require_level(n, WK_LEVEL_9, "a group's url");
     if (rc == WKIM_OK && g.action == WKIM_GROUP_CREATE)
         rc = group_identify(n, &r, &identity, &g);
     if (rc == WKIM_OK && g.action == WKIM_GROUP_INVITE) {

@@ -148,7 +148,4 @@ wkim_slice import_file_named(const struct wk_item *item, wkim_slice text);
  * which must be empty. */
 wkim_slice import_move_files(struct wk_buf *out, const struct wk_item *item, wkim_slice text,
                              uint64_t seq);
-/* import_shared.c: remembers the file_ids that a message has to come without. */
-int import_drop_file_ids(struct importing *i, const struct wk_item *message);
-bool import_has_dropped_file_id(const struct importing *i, wkim_slice id);
 #endif

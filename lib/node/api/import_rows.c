@@ -2,7 +2,6 @@
 #include "node/api/import.h"
 #include <wkim/channel.h>
 #include "base/hash.h"
-#include "base/level.h"
 #include "base/limits.h"
 #include "im/channel/roles.h"
 #include "im/flag_requests.h"
@@ -14,7 +13,6 @@
 #include "im/state_requests.h"
 #include "im/update/update.h"
 #include "im/row_forms.h"
-#include "node/peers/level.h"
 
 #define ROW_BYTES_MAX (WK_WAL_RECORD_BYTES_MAX / 2)
 #define K(kind) (1u << WK_ITEM_##kind)
@@ -195,15 +193,7 @@ static int import_group(struct importing *i, const struct wk_item *item)
 {
     if (!im_roles_valid(item->channel_type, item->value))
         return import_leave_out(i, item, "its value is not the roles of a group");
-    struct im_roles roles = im_roles_from(item->value);
-    /* Failing here would leave a node that neither starts nor can be upgraded. */
-    if (roles.url.n && wkim_node_level(i->node) < WK_LEVEL_9) {
-        const int rc = import_leave_out(i, item, "only its url: that needs `wkim-server upgrade`");
-
-        if (rc != WKIM_OK)
-            return rc;
-        roles.url.n = 0;
-    }
+    const struct im_roles roles = im_roles_from(item->value);
     im_channel_key_encode(&i->row, item->channel_type, item->channel_id);
     im_roles_encode(&i->row, &roles);
     return import_put(i, item, IM_IMPORT_GROUP);
@@ -273,16 +263,6 @@ static int import_message(struct importing *i, const struct wk_item *item)
                            .payload = item->payload };
     const bool expired = im_expired(NULL, &r, i->now_ms);
 
-    /* Failing here would leave a node that neither starts nor can be upgraded. */
-    if (r.file_ids.n && i->node && wkim_node_level(i->node) < WK_LEVEL_9) {
-        int rc = import_leave_out(i, item, "only its file_ids: they need `wkim-server upgrade`");
-
-        if (rc == WKIM_OK)
-            rc = import_drop_file_ids(i, item);
-        if (rc != WKIM_OK)
-            return rc;
-        r.file_ids.n = 0;
-    }
     if (import_note_files(i, item) != WKIM_OK)
         return WKIM_ENOMEM;
     if (item->seq <= i->log_have && i->node)

@@ -1,5 +1,4 @@
 #include "node/api/target.h"
-#include "base/level.h"
 #include "base/limits.h"
 #include "im/answer.h"
 #include "im/history_requests.h"
@@ -486,7 +485,7 @@ int wkim_limits_set(wkim_node *n, wkim_slice login_uid, wkim_slice channel_id, u
                                 .age_s = l.max_age_s > 0 ? (uint64_t)l.max_age_s : 0,
                                 .messages = l.max_messages > 0 ? (uint64_t)l.max_messages : 0,
                                 .bytes = l.max_bytes > 0 ? (uint64_t)l.max_bytes : 0 };
-    if (limits.set && wkim_node_level(n) >= WK_LEVEL_9 && wk_retention_is_on(n))
+    if (limits.set && wk_retention_is_on(n))
         limits.set |= WK_KEEP_AWAKE;
     im_limits_encode(&t.request, &limits);
     return wk_api_target_send(&t, IM_LIMITS_SET, WK_REPLY_NONE, NULL, q, tag);

@@ -210,7 +210,7 @@ static int update_put_files(struct wk_buf *out, const struct wk_api_target *t, c
         return WKIM_OK;
     if (!e->n_file_ids)
         wk_buf_u8(out, ' ');
-    return wk_file_ids_put(out, t->node, &t->key, e->file_ids, e->n_file_ids);
+    return wk_file_ids_put(out, &t->key, e->file_ids, e->n_file_ids);
 }
 
 /* u.key has the channel's name as the user gives it.  e is NULL unless it edits or recalls. */

@@ -4,7 +4,6 @@
 #include "backup/lost.h"
 #include "backup/restore.h"
 #include "base/hash.h"
-#include "base/level.h"
 #include "base/sized.h"
 #include "node/files/check.h"
 #include "node/node.h"
@@ -147,9 +146,6 @@ static int restore_check(void *user, const struct wk_backup_head *head)
         rc = im_restore_state_decode(&r->state, status.state);
     if (rc != WKIM_OK)
         return rc;
-    if (r->is_rehearsal && wkim_node_level(r->window.node) < WK_LEVEL_9)
-        return wk_refuse(WKIM_EUNSUPPORTED,
-                         "a rehearsal needs feature level 9: run `wkim-server upgrade` first");
     r->slot_count = status.slot_count;
     if (r->slot_count != head->slot_count)
         return wk_refuse(WKIM_ECONFIG,
@@ -332,7 +328,7 @@ static int restore_end(void *user, const struct wk_backup_head *head,
     }
     r->state.index_offset = s->index_offset + index;
     r->state.skip = s->skip;
-    if (im_restore_is_erasing(s) && wkim_node_level(r->window.node) >= IM_RESTORE_ERASES_LEVEL)
+    if (im_restore_is_erasing(s))
         r->state.owner = 0;
     const int rc = restore_enter(r, IM_RESTORE_WHOLE);
     return rc == WKIM_OK ? restore_open(r) : rc;

@@ -25,7 +25,6 @@
 #include "node/data.h"
 #include "node/files/dir.h"
 #include "node/files/owner.h"
-#include "node/peers/level.h"
 #include "node/backup/restore.h"
 #include "node/task.h"
 
@@ -59,11 +58,6 @@ struct wk_file_check {
      * disk had no room. */
     struct wk_buf pending;
 };
-
-bool wk_file_digests_are_on(const wkim_node *n)
-{
-    return n && n->level >= WK_LEVEL_9;
-}
 
 static bool check_can_see(enum wk_file_trouble trouble)
 {
@@ -402,7 +396,7 @@ uint64_t wk_file_check_one(wkim_node *n, const char *id, struct wk_share *share)
         return 0;
     int error = wk_label_read(AT_FDCWD, path, &label);
     const bool has_digest = label.kind == WK_LABEL_DIGEST;
-    const bool gets_digest = label.kind < WK_LABEL_DIGEST && wk_file_digests_are_on(n);
+    const bool gets_digest = label.kind < WK_LABEL_DIGEST;
 
     if (!error &&
         (gets_digest || (has_digest && (!share || wk_share_takes(share, id, &st, &label)))))

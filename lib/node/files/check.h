@@ -9,9 +9,6 @@ int wk_file_check_start(wkim_node *n, wkim_error *err);
 void wk_file_check_stop(wkim_node *n); /* It does not wait for the disk. */
 void wk_file_check_free(wkim_node *n);
 
-/* Whether the cluster's level allows digests in the folder.  n may be NULL. */
-bool wk_file_digests_are_on(const wkim_node *n);
-
 /* A pass does what it is asked, and what is listed before that. */
 enum wk_file_pass {
     WK_FILE_PASS_NONE,

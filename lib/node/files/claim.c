@@ -14,7 +14,6 @@
 #include "node/files/claim.h"
 
 #include "base/hash.h"
-#include "base/level.h"
 
 #define RENEWALS_PER_LEASE 60
 #define PERIOD_MS_MIN 200
@@ -43,15 +42,10 @@ static void claim_move(struct im_tenure *r, enum im_tenure_role to)
     r->role = (uint8_t)to;
 }
 
-/* Below level 9 no record is stored, so each node must find the same id at each start. */
+/* A cluster below level 9 had no record, and wrote this id into the mark. */
 static uint64_t claim_id_of_epoch(uint64_t epoch)
 {
     return wk_hash64("owner", 5, epoch) | 2;
-}
-
-static uint64_t claim_new_id(const struct wk_claim_facts *f)
-{
-    return f->level < WK_LEVEL_9 ? claim_id_of_epoch(f->epoch) : f->fresh[0];
 }
 
 /* The record with which the decision begins. */
@@ -64,17 +58,17 @@ static struct im_tenure claim_record(const struct wk_claim_facts *f)
     if (is_first) {
         const bool may_have_marked = f->is_upgraded || f->epoch;
 
-        r.id = may_have_marked && !f->is_moved ? claim_id_of_epoch(f->epoch) : claim_new_id(f);
+        r.id = may_have_marked && !f->is_moved ? claim_id_of_epoch(f->epoch) : f->fresh[0];
         r.role = f->is_original ? IM_TENURE_OWNS : IM_TENURE_WATCHES;
     } else if (r.epoch != f->epoch || owned_elsewhere) {
         r.former = r.id;
-        r.id = claim_new_id(f);
+        r.id = f->fresh[0];
         r.role = IM_TENURE_WATCHES;
         r.replaces = r.dismisses = 0;
     }
     const bool is_named = f->has_mark && f->mark.owner == r.id && !f->is_moved;
 
-    if (is_named && (is_first || f->level < WK_LEVEL_9))
+    if (is_named && is_first)
         r.role = IM_TENURE_OWNS;
     r.format = IM_TENURE_FORMAT;
     r.epoch = f->epoch;
@@ -126,7 +120,7 @@ static bool claim_is_free(const struct wk_claim_facts *f, const struct im_tenure
 {
     if (f->has_mark) {
         /* The mark's cluster had no file there, and would have renewed the mark at a start. */
-        if (claim_filled(f, r) == WK_FILLED_VACANT && f->mark.level >= WK_LEVEL_9)
+        if (claim_filled(f, r) == WK_FILLED_VACANT && f->mark.level >= WK_MARK_PROMISING_LEVEL)
             return true;
         /* These nodes made the folder as an empty cluster, and a restore has filled it since. */
         return r->role != IM_TENURE_OWNS && f->mark.owner == f->held_id &&
@@ -171,7 +165,7 @@ static void claim_choose(const struct wk_claim_facts *f, struct im_tenure *r)
         r->dismisses = f->mark.owner;
     else if (f->has_mark && r->role == IM_TENURE_OWNS)
         r->dismisses = f->mark.rival;
-    r->id = claim_new_id(f);
+    r->id = f->fresh[0];
     claim_take(f, r);
 }
 
@@ -209,23 +203,19 @@ static void claim_as_owner(const struct wk_claim_facts *f, struct wk_claim *c)
         c->state = is_replaced ? WK_CLAIM_UNKNOWN : WK_CLAIM_OWNER;
         return;
     }
-    if (m->owner == r->id && f->level < WK_LEVEL_9 && m->level >= WK_LEVEL_9) {
-        c->state = WK_CLAIM_UNPROVEN; /* Another node has heard of an upgrade first, or a clone. */
-        return;
-    }
     if (m->owner != r->id || m->renewals > r->renewals) {
         claim_move(r, IM_TENURE_DISPUTES);
-        r->id = claim_new_id(f);
+        r->id = f->fresh[0];
         r->replaces = 0;
         claim_as_rival(f, c);
         return;
     }
     r->place = m->place;
-    r->is_marked = f->level >= WK_LEVEL_9;
+    r->is_marked = true;
     r->replaces = 0;
     c->state = m->rival ? WK_CLAIM_DISPUTED : WK_CLAIM_OWNER;
     if (f->renews_now || f->silent_ms >= wk_claim_period_ms(m) || m->level < f->level) {
-        r->renewals += f->level >= WK_LEVEL_9;
+        r->renewals++;
         claim_write(f, c);
     }
 }
@@ -245,7 +235,7 @@ static void claim_as_watcher(const struct wk_claim_facts *f, struct wk_claim *c)
     if (f->was_renewed && !is_own_renewal) {
         claim_move(r, IM_TENURE_IS_COPY);
         c->state = WK_CLAIM_COPY;
-    } else if (f->level < WK_LEVEL_9 || m->level < WK_LEVEL_9 || m->rival) {
+    } else if (m->level < WK_MARK_PROMISING_LEVEL || m->rival) {
         c->state = WK_CLAIM_UNPROVEN;
     } else if (f->silent_ms < m->lease_s * 1000) {
         c->state = WK_CLAIM_WAITS;

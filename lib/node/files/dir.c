@@ -13,7 +13,6 @@
 #include "backup/files.h"
 #include "base/disk.h"
 #include "base/folder.h"
-#include "base/level.h"
 #include "node/files/owner.h"
 #include "node/files/peers.h"
 #include "node/files/url.h"
@@ -49,7 +48,6 @@ struct wk_file_dir {
     pthread_cond_t checked;
     bool has_checked, is_compared, running;
     bool is_asked;                   /* A check is wanted at once. */
-    bool shows_beacon;               /* All peers can find the latest one. */
     char key[WK_FILE_KEY_CHARS + 1]; /* This is empty until a key has been read. */
     int error;                       /* The last check has ended with this errno. */
     uint64_t beacons;
@@ -320,7 +318,7 @@ static int dir_answer(void *node, wkim_slice request, struct wk_relayed *handle)
     if (d) {
         pthread_mutex_lock(&d->lock);
         a.run = d->writer.run;
-        a.count = d->error || !d->shows_beacon ? 0 : d->beacons;
+        a.count = d->error ? 0 : d->beacons;
         if (*uploader)
             a.erasing = (uint8_t)dir_erase(d, uploader, q.until_ms);
         pthread_mutex_unlock(&d->lock);
@@ -399,7 +397,6 @@ static void dir_check(struct wk_file_dir *d, bool has_peers, bool was_asked)
 {
     const bool writes = has_peers || d->error || !d->beacons;
     const bool owns = wk_file_ownership(d->node).state == WK_CLAIM_OWNER;
-    const bool may_have_old_peers = atomic_load(&d->node->level) < WK_LEVEL_9;
     char key[WK_FILE_KEY_CHARS + 1];
     uint64_t room = 0;
 
@@ -414,7 +411,7 @@ static void dir_check(struct wk_file_dir *d, bool has_peers, bool was_asked)
     const bool has_key = !error;
 
     if (!error && writes)
-        error = wk_layout_put_beacon(&d->writer, d->beacons + 1, may_have_old_peers && owns);
+        error = wk_layout_put_beacon(&d->writer, d->beacons + 1);
     if (!error)
         error = dir_measure(d, &room);
     d->waiting_ms = 0;
@@ -423,8 +420,6 @@ static void dir_check(struct wk_file_dir *d, bool has_peers, bool was_asked)
         memcpy(d->key, key, sizeof(key));
     d->error = error;
     d->beacons += !error && writes;
-    if (writes)
-        d->shows_beacon = owns || !may_have_old_peers;
     d->is_asked &= !was_asked;
     d->room = room;
     d->has_checked = true;

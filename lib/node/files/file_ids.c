@@ -1,16 +1,14 @@
 #include "node/files/file_ids.h"
 
 #include "im/files/file_records.h"
-#include "node/peers/level.h"
+#include "node/node.h"
 
-int wk_file_ids_put(struct wk_buf *out, const wkim_node *n, const struct wk_channel_key *key,
-                    const wkim_slice *ids, size_t n_ids)
+int wk_file_ids_put(struct wk_buf *out, const struct wk_channel_key *key, const wkim_slice *ids,
+                    size_t n_ids)
 {
     char channel[IM_FILE_PART];
-    int rc = wk_api_check_given("file_ids", ids, n_ids);
+    const int rc = wk_api_check_given("file_ids", ids, n_ids);
 
-    if (rc == WKIM_OK)
-        rc = wk_api_require_level(n, WK_LEVEL_9, "file_ids");
     if (rc != WKIM_OK)
         return rc;
     if (n_ids > WKIM_FILE_LINKS_MAX)

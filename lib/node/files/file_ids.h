@@ -5,6 +5,6 @@
 
 /* Checks that the ids are those of files in this stored channel, and appends them in the form of
  * wk_record.file_ids.  Sets the thread's error.  Any thread. */
-int wk_file_ids_put(struct wk_buf *out, const wkim_node *n, const struct wk_channel_key *key,
-                    const wkim_slice *ids, size_t n_ids);
+int wk_file_ids_put(struct wk_buf *out, const struct wk_channel_key *key, const wkim_slice *ids,
+                    size_t n_ids);
 #endif

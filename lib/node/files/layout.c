@@ -364,7 +364,7 @@ static void layout_add_digest(struct wk_file_draft *d, const struct wk_file_gran
     struct wk_label label;
 
     wk_label_parse(&label, g->type);
-    if (g->with_digest && d->hasher.bytes)
+    if (d->hasher.bytes)
         (void)wk_label_store_digest(AT_FDCWD, file, &label, wk_hasher_end(&d->hasher));
 }
 
@@ -531,7 +531,8 @@ static bool layout_has_ended(const struct wk_file_writer *w, int meta, const cha
     (void)snprintf(of_run, sizeof(of_run), "%s%016" PRIx64 "-", of_node, w->run);
     if (layout_begins(name, of_node) && !layout_begins(name, of_run))
         return true;
-    const bool ends = is_draft || layout_begins(name, "erased-") || layout_begins(name, "beacon-");
+    const bool is_beacon = layout_begins(name, "beacon-") || layout_begins(name, "node-");
+    const bool ends = is_draft || is_beacon || layout_begins(name, "erased-");
 
     if (!ends || fstatat(meta, name, &st, 0) != 0)
         return false;
@@ -596,10 +597,12 @@ static const char *layout_beacon_path(struct path *p, const char *root, uint64_t
 }
 
 /* It is rewritten in place, because NFS revalidates a file at each open but caches its name. */
-static int layout_write_beacon(const struct wk_file_writer *w, const char *path, uint64_t count)
+int wk_layout_put_beacon(const struct wk_file_writer *w, uint64_t count)
 {
+    struct path path;
     char text[40];
-    const int fd = open(path, O_WRONLY | O_CREAT | O_CLOEXEC, FILE_MODE);
+    const int fd =
+        open(layout_beacon_path(&path, w->root, w->run), O_WRONLY | O_CREAT | O_CLOEXEC, FILE_MODE);
 
     if (fd < 0)
         return layout_unless_unmounted(w->root, errno);
@@ -609,16 +612,6 @@ static int layout_write_beacon(const struct wk_file_writer *w, const char *path,
     return error ? error : closed;
 }
 
-int wk_layout_put_beacon(const struct wk_file_writer *w, uint64_t count, bool by_node_id)
-{
-    struct path path;
-    const int error = layout_write_beacon(w, layout_beacon_path(&path, w->root, w->run), count);
-
-    if (error || !by_node_id)
-        return error;
-    return layout_write_beacon(w, layout_path(&path, "%s/meta/node-%u", w->root, w->node), count);
-}
-
 void wk_layout_remove_beacon(const struct wk_file_writer *w)
 {
     struct path path;
@@ -626,18 +619,15 @@ void wk_layout_remove_beacon(const struct wk_file_writer *w)
     (void)unlink(layout_beacon_path(&path, w->root, w->run));
 }
 
-int wk_layout_get_beacon(const char *root, unsigned node, uint64_t run, struct wk_file_beacon *out)
+int wk_layout_get_beacon(const char *root, uint64_t run, struct wk_file_beacon *out)
 {
     struct path path;
     char text[40] = "", *rest;
     size_t n;
 
     layout_refresh(layout_path(&path, "%s/meta", root));
-    int error = layout_read(layout_beacon_path(&path, root, run), text, sizeof(text) - 1, &n);
+    const int error = layout_read(layout_beacon_path(&path, root, run), text, sizeof(text) - 1, &n);
 
-    if (error == ENOENT)
-        error = layout_read(layout_path(&path, "%s/meta/node-%u", root, node), text,
-                            sizeof(text) - 1, &n);
     out->run = strtoull(text, &rest, 16);
     out->count = strtoull(rest, NULL, 16);
     return layout_unless_unmounted(root, error);

@@ -29,7 +29,6 @@ struct wk_file_grant {
     char id[IM_FILE_ID_BYTES + 1];
     wkim_slice type;
     uint64_t signed_s;
-    bool with_digest; /* The cluster's level allows a digest in the label. */
 };
 
 struct wk_file_opened {
@@ -76,8 +75,7 @@ int wk_layout_put_mark(struct wk_file_writer *w, wkim_slice text);
 struct wk_file_beacon {
     uint64_t run, count;
 };
-/* Nodes of 0.9.0 find a beacon only by the node's id, and write theirs there. */
-int wk_layout_put_beacon(const struct wk_file_writer *w, uint64_t count, bool by_node_id);
-int wk_layout_get_beacon(const char *root, unsigned node, uint64_t run, struct wk_file_beacon *out);
+int wk_layout_put_beacon(const struct wk_file_writer *w, uint64_t count);
+int wk_layout_get_beacon(const char *root, uint64_t run, struct wk_file_beacon *out);
 void wk_layout_remove_beacon(const struct wk_file_writer *w);
 #endif

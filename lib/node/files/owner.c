@@ -1,6 +1,6 @@
 /* Each node has a thread that reads the cluster's record and the mark, asks claim.c, and stores
  * what that decides.  The nodes need no leader: a change of the record succeeds for only one of
- * them, and the mark is written after it.  Below feature level 9 the record is in memory.
+ * them, and the mark is written after it.
  *
  * No permission is kept for later.  Whoever is about to delete waits for a new look at the mark.
  * The lock is never held during a call to the disk, the bucket or a slot. */
@@ -81,58 +81,13 @@ static int owner_decode(struct im_tenure *out, wkim_slice row)
     return WKIM_OK;
 }
 
-static void owner_fill_epoch(struct wk_api_call *a, struct wkim_reply *r)
-{
-    wk_buf_clear(&r->bytes);
-    wk_buf_u64(&r->bytes, a->call.number[0]);
-}
-
-/* Below level 9 a slot tells only its content epoch, which an import raises too.  A replica on this
- * node that has the same one says which part of it came from a restore. */
-static int owner_read_epoch(struct wk_file_owner *o, uint64_t *epoch)
-{
-    wkim_node *n = o->node;
-    struct wk_buf in = WK_BUF_INIT, answer = WK_BUF_INIT;
-
-    pthread_mutex_lock(&o->asking);
-    if (!o->task.stop)
-        wk_task_note(&o->task, wk_api_send(n, IM_EPOCH_GET, IM_TENURE_SLOT, &in, WK_REPLY_JSON,
-                                           owner_fill_epoch, WK_LIT(""), o->task.queue, 0));
-    pthread_mutex_unlock(&o->asking);
-    int rc = wk_task_wait(&o->task, &answer);
-    struct wk_cursor c = wk_cursor(wk_buf_slice(&answer));
-    const uint64_t content = wk_cursor_u64(&c);
-    uint64_t here = 0;
-
-    wk_buf_fini(&answer);
-    *epoch = 0;
-    if (rc != WKIM_OK || c.bad)
-        return rc == WKIM_OK ? WKIM_ENOMEM : rc;
-    pthread_mutex_lock(&o->asking);
-    for (uint32_t i = 0; !o->task.stop && here != content && rc == WKIM_OK; i++) {
-        rc = i < wk_cluster_slot_count(n->cluster) ? im_epoch_get(n->store, i, &here) : WKIM_EAGAIN;
-        if (rc == WKIM_OK)
-            rc = im_feed_epoch_get(n->store, i, epoch);
-    }
-    pthread_mutex_unlock(&o->asking);
-    return o->task.stop ? WKIM_ESTOPPED : rc;
-}
-
 static int owner_read_record(struct wk_file_owner *o, struct wk_claim_facts *f)
 {
     struct wk_buf in = WK_BUF_INIT, answer = WK_BUF_INIT;
 
     f->level = atomic_load(&o->node->level);
-    if (f->level < WK_LEVEL_9) {
-        const int rc = f->level ? owner_read_epoch(o, &f->epoch) : WKIM_ENOLEADER;
-
-        /* A new cluster has no level until it is founded, and a slot answers only after that. */
-        if (f->level != atomic_load(&o->node->level))
-            return WKIM_ECONFLICT;
-        f->record = o->unstored;
-        o->was_below_level |= rc == WKIM_OK;
-        return rc;
-    }
+    if (f->level < WK_LEVEL_FLOOR)
+        return WKIM_ENOLEADER;
     wk_buf_u8(&in, o->place);
     int rc = owner_call(o, IM_TENURE_GET, &in, &answer);
     struct wk_cursor c = wk_cursor(wk_buf_slice(&answer));
@@ -159,10 +114,6 @@ static int owner_store_record(struct wk_file_owner *o, const struct wk_claim_fac
 {
     struct wk_buf expected = WK_BUF_INIT, row = WK_BUF_INIT, in = WK_BUF_INIT;
 
-    if (f->level < WK_LEVEL_9) {
-        o->unstored = *record;
-        return WKIM_OK;
-    }
     if (f->record.id)
         im_tenure_encode(&expected, &f->record);
     im_tenure_encode(&row, record);
@@ -195,7 +146,7 @@ static void owner_describe_data(struct wk_file_owner *o, struct wk_claim_facts *
     const uint64_t first_ms = o->node->first_start_ms;
 
     f->is_bucket = o->place == IM_TENURE_OF_BUCKET;
-    f->is_upgraded = first_ms || o->was_below_level;
+    f->is_upgraded = first_ms || atomic_load(&o->node->was_below_floor);
     f->is_original = f->is_upgraded && !o->is_moved && (!f->epoch || f->epoch < first_ms);
     f->is_moved = o->is_moved;
     f->held_id = o->held_id;
@@ -297,10 +248,12 @@ static void owner_watch(struct wk_file_owner *o, struct wk_claim_facts *f)
 /* ---- one look -------------------------------------------------------------------------------- */
 
 /* A cluster that only waits for a restore must not mark a bucket, and one that has no files yet has
- * nothing to protect in it. */
+ * nothing to protect in it.  One that has just been raised to the floor does not wait, because a
+ * node that joined it below the floor forgets at a restart that the mark is the cluster's own. */
 static bool owner_leaves_bucket_alone(const struct wk_file_owner *o, const struct wk_claim_facts *f)
 {
-    const bool has_rested = wk_now_ms() > o->started_ms + BUCKET_REST_MS;
+    const bool has_rested =
+        atomic_load(&o->node->was_below_floor) || wk_now_ms() > o->started_ms + BUCKET_REST_MS;
 
     return f->is_bucket && !f->record.id && (!f->epoch || f->is_original) &&
            !(has_rested && (f->has_records || f->is_upgraded));
@@ -366,7 +319,7 @@ static int owner_act(struct wk_file_owner *o, const struct wk_claim_facts *f, st
     l->state = c.state;
     if (c.state == WK_CLAIM_WAITS)
         l->wait_s = f->mark.lease_s - f->silent_ms / 1000;
-    if (o->is_moved && (owns || f->level >= WK_LEVEL_9))
+    if (o->is_moved)
         owner_note_home(o);
     if (o->watch.id != c.record.id)
         o->watch.since_ms = wk_now_ms();
@@ -534,6 +487,7 @@ int wk_file_owner_is_another(wkim_node *n, wkim_error *err)
         return wk_fail(err, rc, "the owner of files.dir cannot be read from the store");
     owner_find_home(&o);
     f.is_moved = o.is_moved;
+    f.is_upgraded = n->first_start_ms != 0;
     return !wk_claim_is_named(&f);
 }
 

@@ -12,9 +12,8 @@ struct wk_file_owner {
     _Atomic bool has_signed;
     /* These belong to the thread. */
     struct wk_file_objects bucket;
-    struct im_tenure unstored; /* the record below level 9 */
     uint64_t inode, started_ms, held_id;
-    bool is_moved, was_below_level, has_renewed;
+    bool is_moved, has_renewed;
     struct {
         uint64_t id, beat, since_ms; /* The cluster had this id when the beat was first read. */
         uint64_t period_ms;

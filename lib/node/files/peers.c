@@ -76,7 +76,7 @@ struct wk_file_mismatch wk_file_peers_compare(const struct wk_file_peers *peers,
             return (struct wk_file_mismatch){ p->node, false };
         if (!p->beacon.count)
             continue;
-        const int error = wk_layout_get_beacon(root, p->node, p->beacon.run, &here);
+        const int error = wk_layout_get_beacon(root, p->beacon.run, &here);
         const bool is_stale = here.run != p->beacon.run || here.count < p->beacon.count;
 
         if (error == ENOENT || (!error && is_stale))

@@ -101,12 +101,6 @@ static void barrier_check_member(struct round *r, uint16_t node)
     const json_t *answer = barrier_answer(r, node), *body = json_object_get(answer, "body");
     const json_int_t version = wk_doc_int(body, "version");
 
-    if (wk_doc_int(answer, "status") == 403) {
-        barrier_add(r, "node_silent", node, NO_SLOT,
-                    "node %u refuses to report its state; 0.9.0 does so without a managerToken",
-                    node);
-        return;
-    }
     if (wk_doc_int(answer, "status") != 200) {
         const char *why = wk_doc_str(json_object_get(body, "error"), "message");
 
@@ -148,24 +142,16 @@ static void barrier_check_controller(struct round *r)
 static void barrier_check_slot(struct round *r, const struct wk_status_slot *slot)
 {
     const struct wk_status *s = r->status;
-    bool is_known = slot->leader != 0, is_shown = false;
+    bool is_known = slot->leader != 0;
 
-    for (const struct wk_status_node *n = s->nodes; n < s->nodes + s->n_nodes; n++) {
+    for (const struct wk_status_node *n = s->nodes; n < s->nodes + s->n_nodes; n++)
         is_known &= wk_doc_int(barrier_slot(r, n->id, slot->id), "leader") == slot->leader;
-        is_shown |=
-            wk_members_place_has(slot->place, n->id) && barrier_part(r, n->id, "unfinished");
-    }
     if (!is_known)
         barrier_add(r, "slot_changes", 0, slot->id, "the leader of slot %u is changing", slot->id);
     else if (!barrier_is_planned(r, slot->place, slot->leader))
         barrier_add(r, "slot_transfers", slot->place->leader, slot->id,
                     "node %u has yet to take the lead of slot %u from node %u", slot->place->leader,
                     slot->id, slot->leader);
-    if (!is_shown)
-        barrier_add(r, "slot_unseen", 0, slot->id,
-                    "all replicas of slot %u run an earlier release, which cannot tell whether the "
-                    "slot has finished its work",
-                    slot->id);
 }
 
 /* The controller's notes are up to a second old, so they may not show its next plan yet. */

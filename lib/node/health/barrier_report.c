@@ -1,5 +1,4 @@
-/* What the barrier needs to know of a node beyond its status.  Outboxes and the progress of healing
- * are replicated rows, so a follower can tell them for a leader of the previous release. */
+/* What the barrier needs to know of a node beyond its status. */
 #include "node/health/barrier.h"
 
 #include "control/control.h"

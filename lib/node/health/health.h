@@ -8,9 +8,8 @@
 /* verdict.c: appends the problems in this node's view of the cluster.  False: the node hangs or is
  * shut out, so it knows nothing about the others. */
 void wk_check_cluster(wkim_node *n, const struct wk_status *s, json_t *list);
-/* identity.c: clones of peers; this node's `link_digests`, owned */
+/* identity.c: clones of peers */
 void wk_check_twins(wkim_node *n, const struct wk_status *s, json_t *list);
-json_t *wk_report_tokens(wkim_node *n, const struct wk_status *s);
 /* differences.c: the settings in which nodes differ */
 void wk_check_differences(const wkim_node *n, const struct wk_status *s, json_t *list);
 /* attachments.c: what keeps the node from deleting or storing attachments, and a rehearsal */

@@ -1,15 +1,11 @@
 /* Clones, which open links hide until the next restart. */
 #include "node/health/health.h"
 
-#include <stdio.h>
-
-#include "base/doc.h"
 #include "link/link.h"
 #include "node/node.h"
 
 #define TWIN_SURE_MS 4000  /* until its old link times out, a restarted node looks like a clone */
 #define TWIN_GONE_MS 15000 /* three times the longest pause between dials */
-#define TOKENS "[i, i, i, b]"
 
 void wk_check_twins(wkim_node *n, const struct wk_status *s, json_t *list)
 {
@@ -22,20 +18,4 @@ void wk_check_twins(wkim_node *n, const struct wk_status *s, json_t *list)
             wk_problem_add(list, WK_PROBLEM_NODE_DUPLICATE, o->id, 0,
                            "a second process runs as node %u, and connects from %s", o->id,
                            l.twin_address);
-}
-
-/* Only the verdict of 0.9.0 reads this. */
-json_t *wk_report_tokens(wkim_node *n, const struct wk_status *s)
-{
-    json_t *by_peer = json_object();
-    struct wk_link_tokens t;
-    char id[8];
-
-    for (const struct wk_status_node *o = s->nodes; n->links && o < s->nodes + s->n_nodes; o++) {
-        (void)snprintf(id, sizeof(id), "%u", o->id);
-        if (wk_links_tokens(n->links, o->id, &t))
-            json_object_set_new(by_peer, id,
-                                json_pack(TOKENS, t.none, t.current, t.previous, t.optional));
-    }
-    return by_peer;
 }

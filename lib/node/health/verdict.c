@@ -290,20 +290,15 @@ static void verdict_versions(const struct wk_status *s, json_t *list)
         wk_problem_add(list, WK_PROBLEM_MIXED_VERSIONS, 0, 0, "the nodes run different versions");
 }
 
-/* Below the floor, verdict_floor has the problem.  The manual's section lists the same fixes. */
+/* Below the floor, verdict_floor has the problem. */
 static void verdict_level(const wkim_node *n, json_t *list)
 {
     const uint32_t level = wkim_node_level(n);
 
     if (level >= WK_LEVEL_FLOOR && level < WK_LEVEL_NEWEST)
         wk_problem_add(list, WK_PROBLEM_UPGRADE_AVAILABLE, 0, level,
-                       "the feature level is %u, and these fixes wait for level %u: "
-                       "webhook.unreadAfter sends reminders, "
-                       "attachments get digests, "
-                       "a restored cluster takes over their folder by itself, "
-                       "a channel's limits apply without retention.on, and a user who is bound "
-                       "to a channel gets its commands",
-                       level, WK_LEVEL_NEWEST);
+                       "the feature level is %u, and new features wait for level %u", level,
+                       WK_LEVEL_NEWEST);
 }
 
 /* The node reports these entries of `waits` among its own problems. */

@@ -33,6 +33,8 @@ void wk_node_level_reached(struct wkim_node *n, uint32_t level)
 {
     uint32_t before = atomic_load(&n->level);
 
+    if (level && level < WK_LEVEL_FLOOR)
+        atomic_store(&n->was_below_floor, true);
     do {
         if (before >= level)
             return;

@@ -11,6 +11,9 @@
 #include "store/level.h"
 #include "store/loss.h"
 
+/* A repair does not raise the data, and a store of a lower feature level has no ranges. */
+#define RANGES_LEVEL 7
+
 /* Each repair of the tables leaves the old ones in such a folder. */
 static bool losses_repaired_before(const char *data_dir)
 {
@@ -42,7 +45,7 @@ void wk_losses_put(const struct wk_losses *losses, struct wk_store *s, struct wk
 {
     struct wk_loss loss = { 0 }, earlier = { 0 };
 
-    if (wk_store_level(s) >= WK_LEVEL_FLOOR && !skips_entries)
+    if (wk_store_level(s) >= RANGES_LEVEL && !skips_entries)
         wk_loss_of_slot(&loss, &losses->all, slot);
     /* The new damage may have taken the record of an earlier loss. */
     if (losses->repaired_before && wk_lossy_mark_may_be_lost(&loss, slot))

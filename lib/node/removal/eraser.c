@@ -1,6 +1,5 @@
 #include "node/removal/eraser.h"
 #include "base/json.h"
-#include "base/level.h"
 #include "im/erasure/erasure.h"
 #include "im/restored.h"
 #include "node/files/deleter.h"
@@ -213,14 +212,12 @@ static int eraser_load(struct wk_eraser *e, struct erasing *u)
     return rc == WKIM_OK ? eraser_set_position(u, u->state.position) : rc;
 }
 
-/* Adds the next tasks of the queue, with their saved progress.  A slot's leader of the previous
- * release would look only for the first user of a step. */
+/* Adds the next tasks of the queue, with their saved progress. */
 static int eraser_admit(struct wk_eraser *e)
 {
-    const size_t max = wkim_node_level(e->node) >= WK_LEVEL_9 ? IM_ERASURES_AT_ONCE : 1;
     int rc = WKIM_OK;
 
-    while (rc == WKIM_OK && e->n_batch < max) {
+    while (rc == WKIM_OK && e->n_batch < IM_ERASURES_AT_ONCE) {
         struct erasing *u = &e->batch[e->n_batch++];
 
         rc = im_erasure_next(e->node->store, &e->queue_at, &u->uid);

@@ -12,7 +12,6 @@
 
 #include <stdio.h>
 
-#include "base/level.h"
 #include "control/control.h"
 #include "node/node.h"
 #include "node/removal/removal.h"
@@ -242,14 +241,13 @@ static struct text retention_text(enum wk_shared k, uint64_t value)
     return t;
 }
 
-/* retention.on has three states and two keys, of which one is reported.  0.9.0 is off by default,
- * which is no mistake in a file while members may still run it. */
-static bool retention_matters(const wkim_node *n, const struct agreement *a, enum wk_shared k)
+/* retention.on has three states and two keys, of which one is reported. */
+static bool retention_matters(const struct agreement *a, enum wk_shared k)
 {
     const enum wk_shared needs = keys[k].needs;
 
     if (k == WK_SHARED_NOT_OFF)
-        return !a->least[WK_SHARED_ON].value && wkim_node_level(n) >= WK_LEVEL_9;
+        return !a->least[WK_SHARED_ON].value;
     return keys[k].name &&
            (needs == WK_SHARED_KEYS || a->most[needs].value || a->least[needs].value);
 }
@@ -265,7 +263,7 @@ void wk_retention_warnings(const wkim_node *n, wk_retention_warn_fn warn, void *
                               a.most[WK_SHARED_FEED].value || a.most[WK_SHARED_FILES].value;
 
     for (enum wk_shared k = 0; k < WK_SHARED_KEYS; k++) {
-        if (!retention_matters(n, &a, k) || a.most[k].value == a.least[k].value)
+        if (!retention_matters(&a, k) || a.most[k].value == a.least[k].value)
             continue;
         const bool is_unset = k == WK_SHARED_ON && a.most[WK_SHARED_NOT_OFF].value;
         const struct text most = retention_text(k, a.most[k].value);

@@ -231,7 +231,7 @@ int wk_message_call(struct wk_api_call **out, struct wkim_node *n, wkim_send s, 
     if (s.n_subscribers)
         rc = message_put_receivers(&s, &uids);
     if (rc == WKIM_OK && s.n_file_ids)
-        rc = wk_file_ids_put(&files, n, &(struct wk_channel_key){ type, wk_buf_slice(&sid) },
+        rc = wk_file_ids_put(&files, &(struct wk_channel_key){ type, wk_buf_slice(&sid) },
                              s.file_ids, s.n_file_ids);
     if (message_is_news(n, from, s.flags))
         s.flags |= WKIM_FLAG_RED_DOT;

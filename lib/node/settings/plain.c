@@ -1,7 +1,8 @@
 #include "node/settings/plain.h"
 
+#include <jansson.h>
+
 #include "config/config.h"
-#include "node/settings/behaviour.h"
 #include "node/node.h"
 
 /* These references must not pull libcurl into a program that has no service. */
@@ -84,14 +85,14 @@ static int plain_moderate(wkim_node *n, wkim_error *err)
 }
 
 /* Answers the HTTP requests that services pass on.  The verdict reads from it that this node
- * accepts no JWT, and that of 0.9.0 reads `behaviour`. */
+ * accepts no JWT. */
 static int plain_answer_http(void *user, wkim_slice request, struct wk_relayed *handle)
 {
     const wkim_node *n = user;
     json_t *body =
-        json_pack("{s:{s:s, s:o}, s:o, s:{}}", "error", "code", "node_unreachable", "message",
+        json_pack("{s:{s:s, s:o}, s:{}}", "error", "code", "node_unreachable", "message",
                   json_sprintf("node %u is embedded without a service", (unsigned)n->set.node_id),
-                  "behaviour", wk_report_behaviour(n->cfg), "sign_in");
+                  "sign_in");
     struct wk_buf out = WK_BUF_INIT;
     char text[ANSWER_BYTES];
     const size_t bytes = json_dumpb(body, text, sizeof(text), JSON_COMPACT);

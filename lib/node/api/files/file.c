@@ -8,7 +8,6 @@
 #include <strings.h>
 
 #include "base/hex.h"
-#include "base/level.h"
 #include "base/sized.h"
 #include "im/answer.h"
 #include "im/files/file_records.h"
@@ -401,8 +400,7 @@ static int file_sign_links(struct asking *a, const wkim_slice *ids, const wkim_s
                                                       : wk_refuse(WKIM_ENOMEM, "out of memory");
 
     wk_file_signing_keep_stable(&s);
-    /* An older node that shares the folder would refuse the signature of such a link. */
-    s.s3.no_store = a->no_store && (!s.dir || wkim_node_level(a->target.node) >= WK_LEVEL_9);
+    s.s3.no_store = a->no_store;
     for (size_t i = 0; rc == WKIM_OK && i < n; i++) {
         const wkim_slice name = names ? names[i] : WK_LIT("");
 

@@ -70,8 +70,7 @@ int wkim_file_store(wkim_node *n, const wkim_upload *upload, const void *data, c
     if (rc != WKIM_OK)
         return rc;
     struct wk_file_grant g = { .type = u.content_type,
-                               .signed_s = wk_clock_wall_ms(n->clock) / 1000,
-                               .with_digest = wk_file_digests_are_on(n) };
+                               .signed_s = wk_clock_wall_ms(n->clock) / 1000 };
 
     rc = bytes_await(q, wk_file_admit_store(n, &u, q), g.id);
     if (rc != WKIM_OK)

@@ -230,7 +230,7 @@ static bool records_is_deletable_stray(const struct wk_api_call *a)
 {
     struct im_file_missing missing;
 
-    return a->call.code == WKIM_ENOTFOUND && wkim_node_level(a->node) >= IM_FILE_STRAY_LEVEL &&
+    return a->call.code == WKIM_ENOTFOUND &&
            im_file_missing_decode(&missing, wk_buf_slice(&a->call.out)) == WKIM_OK &&
            missing.may_be_stray;
 }

@@ -385,10 +385,7 @@ int import_file_record(struct importing *i, const struct wk_item *item)
 
     if (is_ahead < 0)
         return is_ahead;
-    /* So may one that has come without its file_ids. */
-    const bool stays_unrecorded = is_ahead || import_has_dropped_file_id(i, item->file_id);
-
-    return files_put_record(i, item, stays_unrecorded ? 0 : item->state, item->seq);
+    return files_put_record(i, item, is_ahead ? 0 : item->state, item->seq);
 }
 
 /* NULL, or why the record is left out. */
@@ -418,7 +415,6 @@ int import_moved_file(struct importing *i, const struct wk_item *item, uint64_t 
     if (why)
         return import_leave_out(i, item, why);
     memcpy(g.id, item->file_id.p, IM_FILE_ID_BYTES);
-    g.with_digest = wk_file_digests_are_on(i->target);
     if (i->node && !i->fresh)
         rc = i->bucket ? files_bucket_call(i, &g, -1, 0) : files_folder_has(i, &g);
     if (rc != 0)

@@ -7,8 +7,6 @@
 #include "im/files/file_links.h"
 
 /* The key in i->shared of the n-th further message that has a file.  That of 0 has their count. */
-#define UNLISTED UINT64_MAX /* This takes the place of a count in the key of a dropped id. */
-
 static uint64_t shared_key(wkim_slice id, uint64_t n)
 {
     return wk_hash64(id.p, id.n, n);
@@ -34,22 +32,6 @@ int import_note_files(struct importing *i, const struct wk_item *message)
             rc = import_seen_put(&i->shared, shared_key(id, n), message->seq);
     }
     return rc;
-}
-
-int import_drop_file_ids(struct importing *i, const struct wk_item *message)
-{
-    uint8_t bytes[IM_FILE_ID_BYTES] = { 0 };
-    const wkim_slice id = wk_slice(bytes, sizeof(bytes));
-    int rc = WKIM_OK;
-
-    for (wkim_slice text = message->file_ids; rc == WKIM_OK && im_file_id_next(&text, bytes);)
-        rc = import_seen_put(&i->shared, shared_key(id, UNLISTED), 1);
-    return rc;
-}
-
-bool import_has_dropped_file_id(const struct importing *i, wkim_slice id)
-{
-    return import_seen_last(&i->shared, shared_key(id, UNLISTED)) != 0;
 }
 
 uint64_t import_shared_seq(const struct importing *i, wkim_slice id, uint64_t n)

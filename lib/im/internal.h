@@ -304,6 +304,10 @@ struct im_slot {
         } pass;
         bool has_awake;         /* some channel has limits that apply without retention.on: true */
         bool recount;           /* `pass.sleeping` is out of date */
+        struct {
+            uint64_t from_ms, to_ms; /* The expiry index has no row from the one up to the other. */
+            uint64_t added_ms;       /* The earliest expiry that was added during the last step. */
+        } vacant;
         uint64_t sleeping;      /* its share of im_counters.sleeping_limits */
         bool old_limits_sleep;  /* as in the settings by which the pass goes */
         struct wk_buf cursor;

@@ -64,6 +64,11 @@ int im_expiry_put(struct im_slot *is, struct wk_txn *txn, const struct wk_record
 
     if (!is->original)
         im_expiring_add(is, &key, over_ms);
+    /* An imported message may have expired long ago, and a clock may have been set back. */
+    if (over_ms < is->keep.vacant.to_ms)
+        is->keep.vacant.to_ms = over_ms;
+    if (over_ms < is->keep.vacant.added_ms)
+        is->keep.vacant.added_ms = over_ms;
     im_expiry_key(&b, over_ms, &key, r->message_seq);
     int rc = b.oom ? WKIM_ENOMEM : WKIM_OK;
     if (rc == WKIM_OK)

@@ -34,7 +34,8 @@ struct im_look {
     struct wk_keep limits;  /* the cluster's, when the look began */
     uint64_t forget_ms;     /* likewise */
     bool old_limits_sleep;  /* likewise */
-    uint64_t expired_from_ms; /* likewise */
+    uint64_t expired_from_ms; /* where the search for expired messages begins */
+    uint64_t vacant_to_ms;    /* it found no row below this time; 0: it has not looked */
     bool has_awake;         /* as in im_keep; the look may set it */
     uint64_t now_ms;        /* wall clock */
     uint64_t age_ms;        /* wk_clock_age_ms */

@@ -4,6 +4,7 @@
  * One keeper per shard, one step at a time: a look at the store on a reader thread, then commands
  * to the slot, then a pause that leaves the threads and the disk to the users. */
 #include "im/history/internal.h"
+#include <sys/param.h>
 #include "base/clock.h"
 #include "base/hold.h"
 #include "im/channel/expiring.h"
@@ -86,6 +87,8 @@ static void keeper_take_position(struct im_slot *is, struct im_look *l, uint64_t
 
     if (l->pass.surveyed)
         keeper_set_sleeping(is, l->pass.sleeping);
+    if (l->vacant_to_ms)
+        keep->vacant.to_ms = MIN(l->vacant_to_ms, keep->vacant.added_ms);
     keep->has_awake |= l->has_awake;
     keep->scanning = l->more;
     keep->scan_at_ms = now_ms + pause;
@@ -268,6 +271,21 @@ static uint64_t keeper_age_ms(const struct im_keeper *k)
     return k->im->opt.clock ? wk_clock_age_ms(k->im->opt.clock) : k->shard->wall_ms;
 }
 
+/* A scan steps over deleted rows until a compaction drops them.  So it begins behind the part of
+ * the expiry index that earlier passes have emptied. */
+static uint64_t keeper_begin_expiry_scan(struct im_slot *is)
+{
+    const uint64_t from_ms = im_deletion_of(&is->im->opt).retention.expired_from_ms;
+    struct im_keep *keep = &is->keep;
+
+    if (keep->vacant.from_ms != from_ms) {
+        keep->vacant.from_ms = from_ms;
+        keep->vacant.to_ms = 0;
+    }
+    keep->vacant.added_ms = UINT64_MAX;
+    return MAX(from_ms, keep->vacant.to_ms);
+}
+
 static int keeper_start(struct im_keeper *k, enum step_kind kind, struct im_slot *is)
 {
     struct wk_cluster *cl = k->im->opt.cluster;
@@ -284,7 +302,7 @@ static int keeper_start(struct im_keeper *k, enum step_kind kind, struct im_slot
         st->look.limits = is->keep.limits;
         st->look.forget_ms = is->keep.forget_ms;
         st->look.old_limits_sleep = is->keep.old_limits_sleep;
-        st->look.expired_from_ms = im_deletion_of(&k->im->opt).retention.expired_from_ms;
+        st->look.expired_from_ms = keeper_begin_expiry_scan(is);
         st->look.has_awake = is->keep.has_awake;
         st->look.sweep = is->sweep;
         is->keep.woken = false;
@@ -413,6 +431,7 @@ void im_keep_lead(struct im_slot *is)
     uint32_t slots = wk_cluster_slot_count(im->opt.cluster);
 
     is->keep.epoch = atomic_fetch_add(&im->keep_epoch, 1) + 1;
+    is->keep.vacant.to_ms = 0;
     is->sweep = (struct im_sweep_plan){ .commands = 1 };
     /* The first passes of a node's slots do not come all at once. */
     is->keep.scan_at_ms = k->shard->now_ms +

@@ -247,10 +247,13 @@ static int look_add_over(void *arg, wkim_slice key, wkim_slice value)
 {
     struct over *o = arg;
     struct wk_cursor c = wk_cursor(key);
+    const uint64_t expires_ms = wk_cursor_u64(&c);
     (void)value;
 
-    if (wk_cursor_u64(&c) > o->look->age_ms)
+    if (expires_ms > o->look->age_ms)
         return 2;
+    if (expires_ms < o->look->vacant_to_ms)
+        o->look->vacant_to_ms = expires_ms;
     if (o->n == OVER_MAX) {
         im_look_set_cursor(o->look, key);
         return o->look->rc < 0 ? o->look->rc : 1;
@@ -298,6 +301,9 @@ void im_look_over(struct im_look *l)
     uint8_t first[sizeof(uint64_t)];
     const wkim_slice from =
         l->cursor.n ? wk_buf_slice(&l->cursor) : wk_put_be64(first, l->expired_from_ms);
+
+    if (!l->cursor.n)
+        l->vacant_to_ms = l->age_ms;
     int rc = wk_row_scan(l->store, l->slot, IM_TABLE_EXPIRY, WK_LIT(""), from, look_add_over, &o);
     struct wk_cursor c = wk_cursor(wk_buf_slice(&o.keys));
 

@@ -566,6 +566,7 @@ static void machine_round_end(void *user, struct wk_slot *slot)
         is->restored.changed = false;
         machine_forget_rows(is);
         im_expiring_reload(is);
+        is->keep.vacant.to_ms = is->keep.vacant.added_ms = 0;
     }
     im_channel_trim(is);
     im_tags_expire(is);

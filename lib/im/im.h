@@ -273,6 +273,7 @@ struct im_counters {
     uint64_t reregistered;            /* lists of clients that nodes gave to leaders here */
     uint64_t effects;                 /* of other slots, under way */
     uint64_t deliveries;              /* long ones under way and those behind them */
+    uint64_t unsettled;               /* messages that a new leader would deliver again */
     uint64_t removed[IM_REMOVED];     /* messages, by why */
     uint64_t trims;                   /* histories that were over a limit */
     uint64_t keep_failed;             /* steps in the background that are tried again */

@@ -19,6 +19,7 @@ static size_t kept_size(const struct kept *k)
 static void kept_free(struct im_slot *is, struct kept *k)
 {
     is->im->shards[wk_slot_shard(is->slot)->index].kept_bytes -= kept_size(k);
+    wk_count(&is->count->unsettled, (uint64_t)-1);
     wk_list_remove(&k->link);
     wk_blob_unref(k->blob);
     im_members_unref(k->members);
@@ -82,6 +83,7 @@ void im_kept_add(struct im_slot *is, uint64_t id, struct wk_blob *blob)
     k->id = id;
     k->blob = wk_blob_ref(blob);
     wk_list_push(&is->kept, &k->link);
+    wk_count(&is->count->unsettled, 1);
     size_t *bytes = &is->im->shards[wk_slot_shard(is->slot)->index].kept_bytes;
     *bytes += kept_size(k);
     while (*bytes > WK_KEPT_BYTES_MAX && !wk_list_empty(&is->kept)) {

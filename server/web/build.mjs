@@ -1,17 +1,16 @@
-// Bundles the pages: `npm run build` writes build/web/<page>/ of the repository (WEB_OUT overrides).
+// Bundles the chat demo and <wkim-chat>: `npm run build` writes build/web/chatdemo/ of the repository (WEB_OUT overrides).
 import * as esbuild from 'esbuild';
 import { createHash } from 'node:crypto';
-import { cp, mkdir, readdir, readFile, rm, writeFile } from 'node:fs/promises';
+import { readdir, readFile, writeFile } from 'node:fs/promises';
 import path from 'node:path';
 import { fileURLToPath } from 'node:url';
 import { brotliCompressSync, gzipSync } from 'node:zlib';
-import { finishPage, writeLicences } from './finish.mjs';
+import { BUNDLE_OPTIONS, buildPage, writeLicences } from './page.mjs';
 
 const here = path.dirname(fileURLToPath(import.meta.url));
 const adapter = path.join(here, '../../bindings/typescript/src');
 // The pages of <wkim-chat>, and the files that its small scripts load when they need them.
 const [PAGES, LAZY] = [['frame.html', 'service.html'], ['guests', 'push', 'refusal']];
-const out = process.env.WEB_OUT ?? path.join(here, '..', '..', 'build', 'web');
 
 const hash = (bytes) => `sha256-${createHash('sha256').update(bytes).digest('base64')}`;
 
@@ -49,20 +48,14 @@ const onlyAes = {
 };
 
 const common = {
+  ...BUNDLE_OPTIONS,
   absWorkingDir: here,
   alias: { 'wkim-client': path.join(adapter, 'index.ts'), 'wkim-client/cache': path.join(adapter, 'cache/index.ts'),
     'wkim-client/indexeddb': path.join(adapter, 'cache/indexeddb.ts') },
   plugins: [emojiPicker, onlyAes],
   assetNames: 'emoji-[hash]',
-  bundle: true,
-  minify: true,
   // The SDK writes message contents to the console.
   drop: ['console', 'debugger'],
-  target: ['es2020', 'safari15'],
-  charset: 'utf8',
-  legalComments: 'none',
-  metafile: true,
-  logLevel: 'warning',
 };
 
 const nodeSettings = {
@@ -106,18 +99,11 @@ async function buildElement(from, to) {
   }
 }
 
-async function buildPage(page) {
-  const from = path.join(here, page);
-  const to = path.join(out, page);
-  await rm(to, { recursive: true, force: true });
-  await mkdir(to, { recursive: true });
-  const result = await esbuild.build({ ...common, entryPoints: [path.join(from, 'app.js'), path.join(from, 'app.css')], format: 'iife', outdir: to });
+async function buildDemo() {
+  const from = path.join(here, 'chatdemo');
+  const to = await buildPage('chatdemo', { ...common, entryPoints: [path.join(from, 'app.js'), path.join(from, 'app.css')], format: 'iife' });
   await buildElement(from, path.join(to, 'chat'));
-  await cp(path.join(from, 'favicon.svg'), path.join(to, 'favicon.svg'));
-  await finishPage(path.join(from, 'index.html'), to, here, Object.keys(result.metafile.inputs));
   await buildDemoWorker(from, to);
-  for (const [file, about] of Object.entries(result.metafile.outputs))
-    process.stdout.write(`${page}/${path.basename(file)} ${(about.bytes / 1024).toFixed(1)} KiB\n`);
 }
 
-await buildPage('chatdemo');
+await buildDemo();

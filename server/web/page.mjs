@@ -1,7 +1,22 @@
-// The last step of building a page, shared by the demo and the console.
+// Builds one page with esbuild, into build/web/<page>/ of the repository (WEB_OUT overrides). The demo and the console share it.
+import * as esbuild from 'esbuild';
 import { createHash } from 'node:crypto';
-import { readFile, readdir, writeFile } from 'node:fs/promises';
+import { cp, mkdir, readFile, readdir, rm, writeFile } from 'node:fs/promises';
 import path from 'node:path';
+import { fileURLToPath } from 'node:url';
+
+const here = path.dirname(fileURLToPath(import.meta.url));
+const out = process.env.WEB_OUT ?? path.join(here, '..', '..', 'build', 'web');
+
+export const BUNDLE_OPTIONS = {
+  bundle: true,
+  minify: true,
+  target: ['es2020', 'safari15'],
+  charset: 'utf8',
+  legalComments: 'none',
+  metafile: true,
+  logLevel: 'warning',
+};
 
 // The licence text a package ships, or what its package.json declares when it ships none.
 async function licenceOf(root, name) {
@@ -34,13 +49,24 @@ async function stamped(page, folder) {
   return text;
 }
 
-// Writes index.html and licences.txt into `to`. `inputs` are the bundled modules of the package in `root`.
-export async function finishPage(page, to, root, inputs) {
-  await writeFile(path.join(to, 'index.html'), await stamped(page, to));
-  await writeLicences(to, root, inputs);
-}
-
+// `inputs` are the bundled modules of the package in `root`.
 export async function writeLicences(to, root, inputs) {
   const licences = await Promise.all(packagesOf(inputs).map((name) => licenceOf(root, name)));
   await writeFile(path.join(to, 'licences.txt'), licences.join(`\n${'-'.repeat(78)}\n\n`));
+}
+
+// Replaces the page's output folder, and returns its path. The options for esbuild must yield app.js and app.css, and their
+// absWorkingDir is the folder of the page's package.
+export async function buildPage(page, options) {
+  const from = path.join(here, page);
+  const to = path.resolve(out, page);
+  await rm(to, { recursive: true, force: true });
+  await mkdir(to, { recursive: true });
+  const { metafile } = await esbuild.build({ ...BUNDLE_OPTIONS, ...options, outdir: to });
+  await cp(path.join(from, 'favicon.svg'), path.join(to, 'favicon.svg'));
+  await writeFile(path.join(to, 'index.html'), await stamped(path.join(from, 'index.html'), to));
+  await writeLicences(to, options.absWorkingDir, Object.keys(metafile.inputs));
+  for (const [file, about] of Object.entries(metafile.outputs))
+    process.stdout.write(`${page}/${path.basename(file)} ${(about.bytes / 1024).toFixed(1)} KiB\n`);
+  return to;
 }

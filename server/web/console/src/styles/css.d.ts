@@ -1,0 +1,2 @@
+// esbuild collects the imported style sheets in app.css.
+declare module '*.css';

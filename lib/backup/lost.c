@@ -22,9 +22,8 @@
 
 /* ---- the lists ------------------------------------------------------------------------------- */
 
-static const char *const lost_prefixes[] = {
-    [WK_FILES_LOST] = "lost-", [WK_FILES_AWAITED] = "awaited-"
-};
+static const char *const lost_prefixes[] = { [WK_FILES_LOST] = "lost-",
+                                             [WK_FILES_AWAITED] = "awaited-" };
 
 static void lost_separate(char *id, char separator)
 {

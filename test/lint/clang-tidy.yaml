@@ -33,5 +33,7 @@ Checks:
   - misc-redundant-expression
   - readability-misleading-indentation
 WarningsAsErrors: '*'
+# Each new header is checked as a file of its own, and the older ones are exempt.
+HeaderFilterRegex: ''
 # A shallow analysis takes a fraction of the time and invents fewer impossible paths.
 ExtraArgs: [-Xclang, -analyzer-config, -Xclang, 'mode=shallow,max-nodes=20000']

@@ -48,9 +48,9 @@ uint64_t im_file_upload_seq(wkim_slice id)
 /* Apply runs this, so it must not change. */
 enum wkim_file_kind im_file_kind(wkim_slice content_type)
 {
-    static const char starts[][7] = {
-        [WKIM_FILE_IMAGE] = "image/", [WKIM_FILE_VIDEO] = "video/", [WKIM_FILE_AUDIO] = "audio/"
-    };
+    static const char starts[][7] = { [WKIM_FILE_IMAGE] = "image/",
+                                      [WKIM_FILE_VIDEO] = "video/",
+                                      [WKIM_FILE_AUDIO] = "audio/" };
 
     for (enum wkim_file_kind kind = WKIM_FILE_IMAGE; kind < WKIM_FILE_OTHER; kind++) {
         bool matches = content_type.n >= sizeof(starts[0]) - 1;

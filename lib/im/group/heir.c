@@ -29,9 +29,10 @@ static void heir_got_relations(void *user, int code, const uint8_t *relations)
     struct wk_buf all = WK_BUF_INIT;
 
     for (wkim_slice uid; relations && im_uid_next(&uid, &uids); relations++) {
-        const struct im_heir heir = im_heir_of(uid, *relations & IM_RELATION_UNFIT ? IM_HEIR_UNFIT
-                                                    : *relations & seen            ? IM_HEIR_GOOD
-                                                                        : IM_HEIR_UNSEEN);
+        enum im_heir_class cls = *relations & seen ? IM_HEIR_GOOD : IM_HEIR_UNSEEN;
+        if (*relations & IM_RELATION_UNFIT)
+            cls = IM_HEIR_UNFIT;
+        const struct im_heir heir = im_heir_of(uid, cls);
         wk_buf_bytes(&all, &heir, sizeof(heir));
     }
     if (all.n)

@@ -5,9 +5,6 @@ x-node: &node
     # These two replace the demo's values.
     WK_COMPAT: ${COMPAT:-}
     WK_HTTPOPEN: "false"
-    # These two are built in, but the image of 0.9.0 is open without them.
-    WK_DEFAULTS: "0.7"
-    WK_TOKENAUTHON: "true"
     WK_CLIENTAPI_ADDR: 0.0.0.0:5400
     WK_CLIENTAPI_ORIGINS: ${APP_ORIGINS:-}
     WK_CLIENTAPI_SELFSERVICE: "true"

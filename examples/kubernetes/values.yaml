@@ -29,9 +29,6 @@ existingSecret: ""
 # The content of wk.yaml. The chart sets rootDir, the tokens, and the node's id and peers.
 # The services and probes expect the default ports.
 config:
-  # These two are built in, but the image of 0.9.0 is open without them.
-  defaults: "0.7"
-  tokenAuthOn: true
   mode: release
   limits:
     # A load balancer can give all clients one address. Set a limit once the nodes see their own.

@@ -5,8 +5,7 @@
  * The numbers are hexadecimal, with 16, 16 and 8 digits.  HASH is XXH3-64 of the file.  CRC is the
  * CRC-32C of all before it, so a damaged label is never taken for the label of other bytes.
  *
- * The digest has no file of its own for two reasons.  An upload pays for no further name or sync.
- * And release 0.9.0 reads the type as a string, and copies and deletes the label as a whole. */
+ * The digest has no file of its own, so an upload pays for no further name or sync. */
 #include "backup/label.h"
 
 #include <errno.h>

@@ -33,8 +33,7 @@ OLDER_SERVER = re.compile("|".join([
     r"\b(before|older than|written for)( release)? 0\.\d+\.0|\b0\.\d+\.0 (or|and) (earlier|later)|低于 0\.\d+\.0",
 ]), re.I)
 DEFAULTS_VALUE = re.compile(r"""defaults["'`]?[ :=,]+["'`]?0\.\d+""", re.I)
-# The chart and the public Compose file keep the key, because the image of 0.9.0 is open without it.
-MAY_SET_DEFAULTS = ("CHANGELOG.md", "examples/cluster/compose.public.yaml", "examples/kubernetes/")
+MAY_SET_DEFAULTS = ("CHANGELOG.md",)
 
 
 def files(*endings):

@@ -79,7 +79,7 @@ const CHINESE: Record<string, ((reason: Reason) => string) | undefined> = {
   figures_missing: (r) => `无法获取节点 ${r.node} 的指标`,
   node_empty: (r) => `节点 ${r.node} 在没有原有数据的情况下启动，尚未完成替换`,
   no_cluster: () => '本节点尚未加入集群',
-  upgrade_available: (r) => `功能级别为 ${r.n}，以下修复要在提升级别后才生效：频道的限制无需 retention.on 即生效；绑定到频道的用户能收到其命令`,
+  upgrade_available: (r) => `功能级别为 ${r.n}，新功能要在提升级别后才生效`,
   behaviour_differs: (r) => `节点 ${r.node} 与节点 ${r.n} 的 compat 不同：${r.subject}`,
   mixed_versions: () => '各节点运行的版本不一致',
   founding_waits_for_nodes: (r) =>

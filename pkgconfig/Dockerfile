@@ -1,7 +1,7 @@
 # docker build -f pkgconfig/Dockerfile -t wkim .
 # docs/operations/deployment.md describes the build arguments, mounts and settings.
 # This file must also work with Docker's classic builder, so it uses no syntax that needs BuildKit.
-ARG BASE=debian:12-slim
+ARG BASE=debian:13-slim
 
 FROM $BASE AS base
 # Replaces http://deb.debian.org. The address may end in /debian, as mirrors usually publish it.
@@ -24,10 +24,12 @@ FROM base
 # The server must be able to pass through root's home, where WuKongIM deployments mount their volume.
 # wkim-restore, wkim-from-v3 and wkim-convert need Python,
 # wkim-convert --zone needs tzdata, and wkim-backup --restic needs restic.
+# Debian 13 keeps zones such as US/Eastern in tzdata-legacy, which a BASE of Debian 12 does not have.
 RUN groupadd --gid 10001 wkim && \
     useradd --uid 10001 --gid wkim --home-dir /var/lib/wkim --shell /usr/sbin/nologin wkim && \
     apt-get update --error-on=any && \
-    apt-get install -y --no-install-recommends ca-certificates wget libzookeeper-mt2 python3 tzdata restic && \
+    apt-get install -y --no-install-recommends ca-certificates wget libzookeeper-mt2 python3 restic \
+        '^tzdata(-legacy)?$' && \
     rm -rf /var/lib/apt/lists/* && \
     chmod 711 /root
 COPY --from=build /src/build/deb/wkim-server_*.deb /tmp/

@@ -244,14 +244,18 @@ class Image(ImageTest):
             usage = self.finish(0, {OWN: self.volume()}, program.name, "--help")
             self.assertIn("usage", usage)
 
+    def test_wkim_convert_has_the_old_names_of_time_zones(self) -> None:
+        for zone in "Europe/Berlin", "US/Eastern", "Asia/Calcutta":
+            self.assertTrue(Path(self.files, "usr/share/zoneinfo", zone).is_file(), zone)
+
     def test_classic_builder_and_mirror(self):
         dockerfile = ROOT / "pkgconfig/Dockerfile"
         self.assertNotRegex(dockerfile.read_text(), r"(?m)^(RUN|COPY|ADD) (--(?!from=|chown=)|.*<<)")
         options = "--isolation=chroot --pull-never --ulimit=nofile=4096:4096 --ulimit=nproc=4096:4096 --target=base"
-        arguments = "--build-arg=BASE=localhost/wkim-base", "--build-arg=APT_MIRROR=http://mirror.invalid/debian/"
+        arguments = "--build-arg=BASE=localhost/wkim-base:trixie", "--build-arg=APT_MIRROR=http://mirror.invalid/debian/"
         run(*BUILDAH, "build", *options.split(), *arguments, f"--output={self.dir}/base", "-t=mirrored", "-f", dockerfile, self.volume())
         self.addCleanup(run, *BUILDAH, "rmi", "mirrored")
-        self.assertIn("deb http://mirror.invalid/debian bookworm", (self.dir / "base/etc/apt/sources.list").read_text())
+        self.assertIn("deb http://mirror.invalid/debian trixie", (self.dir / "base/etc/apt/sources.list").read_text())
 
 
 if __name__ == "__main__":

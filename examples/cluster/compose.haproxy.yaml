@@ -3,6 +3,6 @@
 #   docker compose -f compose.yaml -f compose.haproxy.yaml up -d
 services:
   nginx:
-    image: haproxy:3.4
+    image: haproxy:3.5
     volumes: !override
       - ./haproxy.cfg:/usr/local/etc/haproxy/haproxy.cfg:ro

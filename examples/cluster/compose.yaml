@@ -83,7 +83,7 @@ services:
     networks: {default: {ipv4_address: "${SUBNET:-172.29.51}.2"}}
 
   prometheus:
-    image: prom/prometheus:v3.5.0
+    image: prom/prometheus:v3.17.0
     restart: unless-stopped
     logging: *logging
     volumes:

@@ -7,7 +7,18 @@
     <dependency>
       <groupId>com.eatthepath</groupId>
       <artifactId>pushy</artifactId>
-      <version>0.15.4</version>
+      <version>0.15.6</version>
     </dependency>
   </dependencies>
+  <build>
+    <plugins>
+      <plugin>
+        <artifactId>maven-enforcer-plugin</artifactId>
+        <version>3.8.0</version>
+        <configuration>
+          <rules><requireMavenVersion><version>3.10</version></requireMavenVersion></rules>
+        </configuration>
+      </plugin>
+    </plugins>
+  </build>
 </project>

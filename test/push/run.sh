@@ -12,8 +12,9 @@ fi
 [ -d "$tools/node_modules/web-push-testing" ] ||
     npm install --loglevel=error --no-audit --ignore-scripts --prefix "$tools" web-push-testing@1.2.2
 if ! cmp -s test/push/pom.xml "$tools/pom.xml"; then
+    rm -f "$tools"/java/*.jar "$tools/Apns.java" # Maven leaves the jars of other versions in place.
     mvn --quiet --batch-mode -f test/push/pom.xml -DoutputDirectory="$tools/java" \
-        org.apache.maven.plugins:maven-dependency-plugin:3.11.0:copy-dependencies
+        enforcer:enforce org.apache.maven.plugins:maven-dependency-plugin:3.11.0:copy-dependencies
     cp test/push/pom.xml "$tools/"
 fi
 if ! cmp -s test/push/Apns.java "$tools/Apns.java"; then

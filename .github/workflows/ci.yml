@@ -6,7 +6,7 @@ on:
     branches: [main]
   pull_request:
   schedule:
-    - cron: "17 3 * * 1"
+    - cron: "17 3 * * *"
   workflow_dispatch:
 
 permissions:
@@ -20,14 +20,14 @@ jobs:
   run:
     name: .ci/run ${{ matrix.arguments }}
     runs-on: ubuntu-24.04
-    timeout-minutes: 300
+    timeout-minutes: 120
     strategy:
       fail-fast: false
       matrix:
-        # A change gets all steps of CI, in four parts. The schedule and a start by hand get the weekly steps.
+        # A change gets the short run. The schedule and a start by hand get the full one, in four parts.
         arguments: >-
           ${{ fromJSON(contains(fromJSON('["push", "pull_request"]'), github.event_name)
-          && '["--part 1/4", "--part 2/4", "--part 3/4", "--part 4/4"]' || '["--weekly"]') }}
+          && '[""]' || '["--full --part 1/4", "--full --part 2/4", "--full --part 3/4", "--full --part 4/4"]') }}
     # The suites install Debian 12's packages, and need root for namespaces, mounts and loop devices.
     # This image has Node.js, and git, without which the checkout would have no history.
     container:
@@ -38,16 +38,13 @@ jobs:
     env:
       KEEP_GOING: "1"
     steps:
-      # Earlier releases are built from the history, and make lint compares with one of them.
+      # The previous release is built from the history, and make lint compares with an earlier one.
       - uses: actions/checkout@v4
         with:
           fetch-depth: 0
           persist-credentials: false
       - name: Let root use the runner's checkout
         run: git config --system --add safe.directory '*'
-      - uses: actions/setup-python@v6
-        with:
-          python-version-file: .python-version
       - uses: actions/setup-go@v5
         with:
           go-version: "1.27"
@@ -63,6 +60,6 @@ jobs:
       - uses: dtolnay/rust-toolchain@master
         with:
           toolchain: "1.100"
-      - name: Install CMake
-        run: micromamba create -y -q -p /opt/cmake -c conda-forge cmake=4.4 && ln -s /opt/cmake/bin/cmake /usr/local/bin/
+      - name: Install Python, GCC, Java, Maven and CMake
+        run: .ci/toolchains
       - run: .ci/run ${{ matrix.arguments }}

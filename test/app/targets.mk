@@ -10,20 +10,14 @@ build/app-packages: examples/app/package-lock.json examples/react/package-lock.j
 	@cd examples/react && npm ci --loglevel=error
 	@mkdir -p build && touch $@
 
-app: server web app-packages s3-tools ## the adapter with both SDKs; the demo through nginx, three nodes and S3 (root)
+APP_SHORT := adapter delivery
+APP_SUITES := $(APP_SHORT) demo streams timeline reading changes crowd shown photos unread previews requests offline package socket
+app: server web app-packages s3-tools ## the adapter with both SDKs; the demo through nginx, three nodes and S3 (root; SHORT=1)
 	$(call install_deps,$(DEPS_BROWSER) nginx python3-botocore)
 	@sh test/sdk/npm.sh
 	@sh test/browser/run.sh --version >/dev/null
-	@sh test/suites.sh "sh test/network.sh node test/app/adapter.mjs" "sh test/network.sh node test/app/demo.mjs" \
-	  "sh test/network.sh node test/app/streams.mjs" \
-	  "sh test/network.sh node test/app/delivery.mjs" "sh test/network.sh /usr/bin/python3 test/app/test_signatures.py" \
-	  "sh test/network.sh node test/app/timeline.mjs" "sh test/network.sh node test/app/reading.mjs" \
-	  "sh test/network.sh node test/app/changes.mjs" "sh test/network.sh node test/app/crowd.mjs" \
-	  "sh test/network.sh node test/app/shown.mjs" "sh test/network.sh node test/app/photos.mjs" \
-	  "sh test/network.sh node test/app/unread.mjs" "sh test/network.sh node test/app/previews.mjs" \
-	  "sh test/network.sh node test/app/requests.mjs" "sh test/network.sh python3 test/perf/test_app_user.py" \
-	  "sh test/network.sh node test/app/offline.mjs" "sh test/network.sh node test/app/package.mjs" \
-	  "sh test/network.sh node test/app/socket.mjs"
+	@sh test/suites.sh $(foreach suite,$(if $(SHORT),$(APP_SHORT),$(APP_SUITES)),"sh test/network.sh node test/app/$(suite).mjs") \
+	  $(if $(SHORT),,"sh test/network.sh /usr/bin/python3 test/app/test_signatures.py" "sh test/network.sh python3 test/perf/test_app_user.py")
 
 app-long: server web app-packages ## the demo on a chat of 100,000 messages, more random walks of the timeline and the element, and 5,000 viewers (root)
 	$(call install_deps,$(DEPS_BROWSER))

@@ -1,14 +1,18 @@
 .PHONY: bindings
-bindings: all examples ## the Python, Go and C++ bindings
+PYTHON_SHORT := Asyncio test_application test_people test_client
+CPP_SHORT := Cpp.test_features Cpp.test_bot_which_is_in_the_readme
+ACROSS_BINDINGS := \
+  "sh test/network.sh env PYTHONPATH=$(CURDIR)/build/python:$(CURDIR)/build/python/packages python3 test/bindings/streams.py" \
+  "sh test/network.sh unshare -m env PYTHONPATH=$(CURDIR)/build/python python3 test/bindings/outages.py" \
+  "sh test/network.sh env PYTHONPATH=$(CURDIR)/build/python python3 test/bindings/restarts.py" \
+  "sh test/network.sh env PYTHONPATH=$(CURDIR)/build/python python3 test/bindings/operators.py" \
+  "sh test/network.sh env PYTHONPATH=$(CURDIR)/build/python python3 test/bindings/saving.py"
+bindings: all examples ## the Python, Go and C++ bindings (SHORT=1: the main cases of each)
 	$(call install_deps,$(DEPS_TEST) $(DEPS_WEB) $(DEPS_SDK))
 	@cd test/bindings/writers/go && go mod download
-	@sh test/suites.sh "sh bindings/python/test/run.sh" "sh bindings/go/test.sh" \
-	  "$(if $(filter default,$(origin CXX)),CXX=test/bindings/cxx.sh) sh test/network.sh python3 bindings/cpp/test/run.py" \
-	  "sh test/network.sh env PYTHONPATH=$(CURDIR)/build/python:$(CURDIR)/build/python/packages python3 test/bindings/streams.py" \
-	  "sh test/network.sh unshare -m env PYTHONPATH=$(CURDIR)/build/python python3 test/bindings/outages.py" \
-	  "sh test/network.sh env PYTHONPATH=$(CURDIR)/build/python python3 test/bindings/restarts.py" \
-	  "sh test/network.sh env PYTHONPATH=$(CURDIR)/build/python python3 test/bindings/operators.py" \
-	  "sh test/network.sh env PYTHONPATH=$(CURDIR)/build/python python3 test/bindings/saving.py"
+	@sh test/suites.sh "sh bindings/python/test/run.sh $(if $(SHORT),$(PYTHON_SHORT))" "sh bindings/go/test.sh" \
+	  "$(if $(filter default,$(origin CXX)),CXX=test/bindings/cxx.sh) sh test/network.sh python3 bindings/cpp/test/run.py $(if $(SHORT),$(CPP_SHORT))" \
+	  $(if $(SHORT),,$(ACROSS_BINDINGS))
 
 .PHONY: bot-restarts
 bot-restarts: lib server ## a bot in each language answers every question through 20 rolling restarts (ONLY=Restarts.test_go)

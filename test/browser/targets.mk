@@ -1,9 +1,10 @@
 .PHONY: browser browser-firefox browser-webkit perf-element
-browser: all web app-packages ## the demo page and <wkim-chat> in a real browser
+BROWSER_SHORT := "ONLY='a plain page|the keyboard alone' sh test/browser/run.sh element.mjs"
+BROWSER_LONG := "sh test/browser/run.sh" "sh test/network.sh sh test/browser/first.sh" \
+  $(foreach suite,element element_life shaping element_walk,"sh test/browser/run.sh $(suite).mjs")
+browser: all web app-packages ## the demo page and <wkim-chat> in a real browser (SHORT=1: the main path of each)
 	$(call install_deps,$(DEPS_BROWSER) $(DEPS_WEB))
-	@sh test/suites.sh "sh test/browser/run.sh" "sh test/network.sh sh test/browser/first.sh" "sh test/network.sh sh test/browser/dev.sh" \
-	  "sh test/browser/run.sh element.mjs" "sh test/browser/run.sh element_life.mjs" "sh test/browser/run.sh shaping.mjs" \
-	  "sh test/browser/run.sh element_walk.mjs"
+	@sh test/suites.sh "sh test/network.sh sh test/browser/dev.sh" $(if $(SHORT),$(BROWSER_SHORT),$(BROWSER_LONG))
 
 browser-firefox: server web app-packages ## the suite of <wkim-chat> in Firefox (root)
 	$(call install_deps,$(if $(FIREFOX),,firefox-esr) iproute2)

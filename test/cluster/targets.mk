@@ -14,9 +14,9 @@ failures: server load $(B)/test/fault/shim.so ## causes every failure of the man
 	$(call install_deps,$(DEPS_TEST))
 	@sh test/suites.sh "WKIM_ALL_FAILURES=1 sh test/network.sh python3 test/cluster/cluster.py test_health"
 
-cluster perf asan ubsan tsan: $(B)/test/fault/slow_disk.so
+cluster perf asan tsan: $(B)/test/fault/slow_disk.so
 
-cluster asan ubsan tsan server-asan ci-build: $(B)/test/cluster/spoil_row
+cluster asan tsan server-asan ci-build: $(B)/test/cluster/spoil_row
 $(B)/test/cluster/spoil_row: $(B)/test/cluster/spoil_row.o $(B)/libwkim-internal.a
 	$(Q)$(CC) -o $@ $^ $(LDFLAGS_ALL) $(LIB_LIBS)
 

@@ -3,7 +3,7 @@
 
 usage: python3 test/fault/fault.py [--short | --long] [NAME...]
 
---short is part of make integration: each kind of fault once, in less than a minute.  --long repeats them and
+--short is part of make faults-short: each kind of fault once, in less than a minute.  --long repeats them and
 damages every table.
 """
 import argparse

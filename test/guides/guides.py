@@ -20,7 +20,7 @@ import time
 
 SECONDS = 900                               # for a command or its output; the first build is one
 # Commands that would run this very test, or for long; who runs them instead.
-ELSEWHERE = {"make check": "make bare", "make integration": "this test is a part of it"}
+ELSEWHERE = {"make check": "make bare"}
 
 
 class Wrong(Exception):

@@ -43,10 +43,10 @@ guides: lib server load web app-packages ## check the manual's links and run its
 	@sh test/suites.sh "python3 test/guides/pages.py" "sh test/network.sh python3 test/guides/manual.py $(B) $(PAGES)"
 
 .PHONY: setup-test
-setup-test: server load web ## wkim-setup refuses, resumes, restores and grows, on machines with systemd (root)
+setup-test: server load web ## wkim-setup refuses, resumes, restores and grows, on machines with systemd (root; SHORT=1: one machine)
 	$(call install_deps,python3 curl openssl jq nginx caddy prometheus prometheus-alertmanager pebble $(DEPS_GUIDES))
 	@sh test/suites.sh "python3 test/guides/test_setup_config.py" \
-	  "sh test/network.sh python3 test/guides/manual.py $(B) test/guides/setup-cluster.md test/guides/setup.md"
+	  "sh test/network.sh python3 test/guides/manual.py $(B) $(if $(SHORT),,test/guides/setup-cluster.md) test/guides/setup.md"
 
 .PHONY: setup-loss
 setup-loss: server load web ## each machine of a cluster from wkim-setup is lost and replaced, while a browser chats (root)

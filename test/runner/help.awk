@@ -10,7 +10,7 @@ function group(title, list,    names, count, i) {
     }
 }
 
-NR == FNR { run[$1] = run[$1] " " $4; next }
+NR == FNR { run[$1] = run[$1] " " $5; next }
 
 /^[a-z][a-z0-9 -]*:.*## / {
     for (n = split(substr($0, 1, index($0, ":") - 1), targets, " "); n > 0; n--)
@@ -26,6 +26,7 @@ END {
     group("Building and releasing", building)
     group("Parts of make check", run["check"])
     group("Further suites of CI (.ci/run)", run["ci"])
+    group("Further suites of .ci/run --full", run["full"])
     group("Further suites of make release-check", run["release"])
     group("Benchmarks and other targets that run on request", run["manual"])
 }

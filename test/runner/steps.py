@@ -2,12 +2,13 @@
 
 KEEP_GOING=1 goes on after a failed step. Steps start while those that run need fewer cores than the machine has,
 or than STEP_CORES. The output of a running step is in build/logs. A step fails after STEP_SECONDS (one hour, or four
-in a weekly or release run). A release run leaves out the steps that have passed on this commit, unless AGAIN=1.
+in a release run). A release run leaves out the steps that have passed on this commit, unless AGAIN=1.
 
 A failed run ends with each failed test, its seed and the command that runs it again. Nothing is retried.
 Each step has a mount namespace of its own, so its mounts end with it, even if it is killed.
 """
 import argparse
+import ctypes
 import os
 import re
 import signal
@@ -24,6 +25,7 @@ from results import Counts, count, failed_tests, failure_note, failure_notes, fi
 from table import Step
 
 OWN_MOUNTS = ["unshare", "--mount", "--propagation", "private"]
+PRCTL, PR_SET_CHILD_SUBREAPER = ctypes.CDLL(None).prctl, 36
 NOTES_OF_A_STEP = 3  # one fault often fails many tests
 
 
@@ -68,6 +70,14 @@ def notes_of(step: Step, output: str) -> list[str]:
 def can_have_own_mounts() -> bool:
     """Whoever may not create the namespace may not mount either."""
     return subprocess.run(["env", *OWN_MOUNTS, "true"], capture_output=True, check=False).returncode == 0
+
+
+def adopt_orphans() -> None:
+    """Runs in a step's make, which then reaps processes that outlive their parents, such as Chromium's helpers.
+
+    Only the CPU time of a reaped process counts as the step's.
+    """
+    PRCTL(PR_SET_CHILD_SUBREAPER, 1, 0, 0, 0)
 
 
 def process_tree(pid: int) -> dict[int, str]:
@@ -135,7 +145,8 @@ class Run:
         priority = ["nice", "-n", "19"] if step.mode == "idle" and step.run != "check" else []
         with log.open("w") as output:
             process = subprocess.Popen([*self.prefix, *priority, "make", "--no-print-directory", step.target, *step.arguments],
-                                       stdin=subprocess.DEVNULL, stdout=output, stderr=output)
+                                       stdin=subprocess.DEVNULL, stdout=output, stderr=output,
+                                       preexec_fn=adopt_orphans)  # noqa: PLW1509 - the other threads only sleep
         watchdog = threading.Timer(self.seconds, end_overdue, (process.pid, log, self.seconds))
         watchdog.daemon = True
         watchdog.start()
@@ -204,9 +215,9 @@ def main() -> int:
     parser.add_argument("--part", type=part_of, metavar="K/N", help="run the share of machine K, of N machines")
     arguments = parser.parse_intermixed_args()
     try:
-        steps = [step for step in table.read(Path()) if step.run == arguments.run]
+        steps = table.of_run(table.read(Path()), arguments.run)
         cores = positive_setting("STEP_CORES", len(os.sched_getaffinity(0)))
-        seconds = positive_setting("STEP_SECONDS", 4 * 3600 if arguments.run in ("weekly", "release") else 3600)
+        seconds = positive_setting("STEP_SECONDS", 4 * 3600 if arguments.run == "release" else 3600)
     except ValueError as error:
         parser.error(str(error))
     if arguments.part:

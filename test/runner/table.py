@@ -5,7 +5,7 @@ from dataclasses import dataclass
 from pathlib import Path
 
 TABLE = "test/suites.txt"
-RUNS = ("check", "ci", "weekly", "release", "manual")
+RUNS = ("check", "ci", "full", "release", "manual")
 MODES = ("host", "own", "idle", "alone")
 DATA_FOLDERS = {"vectors", "__pycache__"}
 
@@ -15,6 +15,7 @@ class Step:
     run: str
     mode: str
     cores: float  # infinite if it needs the whole machine
+    cpu_seconds: int  # 0 if it has not been measured
     after: tuple[str, ...]
     target: str
     arguments: tuple[str, ...]
@@ -35,16 +36,26 @@ def read(root: Path) -> list[Step]:
         words = line.partition("#")[0].split()
         if not words:
             continue
-        mode = len(words) > 3 and re.fullmatch(rf"({'|'.join(MODES)})(?::(\d+(?:\.\d+)?))?", words[1])
-        if not mode or words[0] not in RUNS:
-            raise ValueError(f"{TABLE}:{number}: expected {'|'.join(RUNS)} {'|'.join(MODES)}[:CORES] AFTER TARGET")
-        after = () if words[2] == "-" else tuple(words[2].split(","))
-        step = Step(words[0], mode[1], float(mode[2] or math.inf), after, words[3], tuple(words[4:]))
+        mode = len(words) > 4 and re.fullmatch(rf"({'|'.join(MODES)})(?::(\d+(?:\.\d+)?))?", words[1])
+        if not mode or words[0] not in RUNS or not re.fullmatch(r"\d+|-", words[2]):
+            raise ValueError(f"{TABLE}:{number}: expected {'|'.join(RUNS)} {'|'.join(MODES)}[:CORES] CPU AFTER TARGET")
+        after = () if words[3] == "-" else tuple(words[3].split(","))
+        step = Step(words[0], mode[1], float(mode[2] or math.inf), int(words[2].strip("-") or 0), after, words[4], tuple(words[5:]))
         for target in after:
-            if not any((s.run, s.target) == (step.run, target) for s in steps):
+            if target not in (earlier.target for earlier in of_run(steps, step.run)):
                 raise ValueError(f"{TABLE}:{number}: {target} is not an earlier step of {step.run}")
         steps.append(step)
     return steps
+
+
+def of_run(steps: list[Step], run: str) -> list[Step]:
+    """The full run also has the steps of ci, apart from those that are short forms of its own."""
+    own = {step.target for step in steps if step.run == run}
+    return [step for step in steps if step.run == run or (run, step.run) == ("full", "ci") and step.target not in own]
+
+
+def cpu_seconds(steps: list[Step]) -> int:
+    return sum(max(step.cpu_seconds, 1) for step in steps)
 
 
 def part(steps: list[Step], number: int, count: int) -> list[Step]:
@@ -60,8 +71,8 @@ def part(steps: list[Step], number: int, count: int) -> list[Step]:
             groups = [group for group in groups if group not in earlier]
             groups.append([*(other for group in earlier for other in group), step])
     parts: list[list[Step]] = [[] for _ in range(count)]
-    for group in sorted(groups, key=len, reverse=True):
-        min(parts, key=len).extend(group)
+    for group in sorted(groups, key=cpu_seconds, reverse=True):
+        min(parts, key=cpu_seconds).extend(group)
     return [step for step in steps if step in shared or step in parts[number - 1]]
 
 

@@ -42,18 +42,19 @@ test-tools: lint-deps test-deps ## tests of the test runner and of make lint
 
 .PHONY: asan-build unit-asan sanitized-unit server-asan server-tsan
 UNIT_BIN := $(filter $(addprefix $(B)/test/unit/,$(or $(addsuffix %,$(ONLY)),%)),$(TEST_BIN))
+SANITIZED_BIN := $(if $(ONLY),$(UNIT_BIN),$(TEST_BIN))
 asan-build:
-	@$(MAKE) -s -j$(JOBS) --no-print-directory SAN=address build/address/wkim-server
+	@$(MAKE) -s -j$(JOBS) --no-print-directory SAN=address $(SANITIZED_BIN:$(B)/%=build/address/%)
 
-unit-asan: test-deps ## unit tests under ASan and UBSan (ONLY="base wal/test_crash": prefixes below test/unit)
+unit-asan: test-deps ## the C tests under ASan and UBSan (ONLY="base wal/test_crash": prefixes below test/unit)
 	@$(MAKE) -j$(JOBS) --no-print-directory SAN=address sanitized-unit
-sanitized-unit: $(UNIT_BIN)
+sanitized-unit: $(SANITIZED_BIN)
 	@JOBS=$(JOBS) sh test/sanitized.sh --programs-only $(B) $^
 
 # Suites are named as in without_asan.txt: api/test_shown.
 SERVER_SUITES = $(patsubst test/%.py,%,$(sort $(wildcard test/api/test_*.py test/cluster/test_*.py)))
 ASAN_SUITES = $(filter-out $(shell grep '^[a-z]' test/runner/without_asan.txt),$(SERVER_SUITES))
-# .ci/run sets SKIP_ASAN_SUITES, so that make api-long and make cluster do not repeat these. make check stays whole.
+# .ci/run --full sets SKIP_ASAN_SUITES, so that make api-long and make cluster do not repeat these. make check stays whole.
 suites_of = $(notdir $(filter-out $(if $(SKIP_ASAN_SUITES),$(ASAN_SUITES)),$(filter $(1)/%,$(SERVER_SUITES))))
 TSAN_SUITES := $(addprefix api/test_,http_v2 before_send websocket_options updates jwt manager_v2 webhook_grpc)
 server-asan: KIND = address
@@ -66,14 +67,8 @@ server-asan server-tsan: all test-deps $(B)/test/fault/shim.so $(B)/test/fault/s
 examples-test: examples ## the C examples run against an installed copy
 	@sh test/examples.sh $(B)
 
-.PHONY: integration
-INTEGRATION := cluster sdk bindings readme-commands faults-short api-long
-integration: test-deps ## the steps of CI with clusters, SDKs, bindings and faults
-	@$(MAKE) --no-print-directory check-build
-	@KEEP_GOING=1 python3 test/runner/steps.py ci $(INTEGRATION)
-
-.PHONY: asan ubsan tsan sanitized
-asan ubsan tsan: examples load web $(B)/test/flood/strangers $(B)/test/fault/shim.so ## every suite but the browser under a sanitizer (asan and ubsan are one run)
+.PHONY: asan tsan sanitized
+asan tsan: examples load web $(B)/test/flood/strangers $(B)/test/fault/shim.so ## every suite but the browser under ASan and UBSan, or under TSan
 	$(call install_deps,$(DEPS_BUILD) $(DEPS_TEST) $(DEPS_WEB) $(DEPS_SDK) nginx prometheus)
 	@$(MAKE) -j$(JOBS) --no-print-directory SAN=$(if $(filter tsan,$@),thread,address) sanitized
 sanitized: $(TEST_BIN) $(SIMS) $(B)/wkim-server

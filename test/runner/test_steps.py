@@ -37,6 +37,9 @@ suite:
 \t@WKIM_TEST_SHARDS=7 sh $(SUITES) "python3 drawn.py"
 mounts:
 \t@mkdir disk && mount -t tmpfs none disk && touch disk/file && false
+orphan:
+\t@sh -c '$(PYTHON) -c "import time; any(time.process_time() > 2 for _ in iter(int, 1))" & echo $$! >pid'
+\t@timeout 200 sh -c 'while [ -e /proc/$$(cat pid) ]; do sleep 0.1; done'
 second:
 \t@test -f ready
 """
@@ -58,7 +61,9 @@ class Steps(unittest.TestCase):
         (self.root / "Makefile").write_text(MAKEFILE)
 
     def run_rows(self, rows, *names, run="ci", **env):
-        (self.root / table.TABLE).write_text("".join(f"{run} {row}\n" for row in rows))
+        """A row is whole, or lacks the columns RUN and CPU."""
+        whole = [row if row.split()[0] in table.RUNS else f"{run} " + row.replace(" ", " - ", 1) for row in rows]
+        (self.root / table.TABLE).write_text("\n".join(whole))
         done = subprocess.run([sys.executable, STEPS, run, *names], cwd=self.root, timeout=300, text=True,
                               env={"PATH": os.environ["PATH"], **env}, stdout=subprocess.PIPE, stderr=subprocess.STDOUT)
         self.output = done.stdout
@@ -103,6 +108,17 @@ class Steps(unittest.TestCase):
                 self.assertLess(time.monotonic(), deadline)
                 time.sleep(0.01)
         self.assertIn("STEP_SECONDS must be a positive number", self.run_rows(["own - good"], STEP_SECONDS="1h")[1])
+
+    def test_the_cpu_time_includes_processes_that_outlive_their_parents(self):
+        self.assertEqual(self.run_rows(["own - orphan"], PYTHON=sys.executable), (0, "1 passed, 0 failed"))
+        self.assertGreaterEqual(int(re.search(r"(\d+) s CPU  make orphan", self.output)[1]), 2)
+
+    def test_the_full_run_has_the_steps_of_ci_but_not_their_short_forms(self):
+        (self.root / "Makefile").write_text("%:\n\t@true\n")
+        rows = ["ci own - - a", "ci own - - b SHORT=1", "full own - a b", "full own - - c", "release own - - d"]
+        for run, names, ran in (("ci", [], "a, b SHORT=1"), ("full", [], "a, b, c"), ("full", ["a", "b"], "a, b")):
+            self.assertEqual(self.run_rows(rows, *names, run=run)[0], 0)
+            self.assertEqual(", ".join(re.findall(r"CPU  make (.*)", self.output.split("==== summary")[1])), ran)
 
     def test_skips_are_counted_and_fail_in_ci(self):
         self.assertEqual(self.run_rows(["own - skips"]), (0, "1 passed, 0 failed, 1 skipped"))
@@ -157,12 +173,14 @@ class Steps(unittest.TestCase):
             self.assertEqual(self.run_rows(rows, "--part", part)[0], 0)
             ran.append(" ".join(re.findall(r"CPU  make (\S+)", self.output.split("==== summary")[1])))
         self.assertEqual(ran, ["ci-deps old-builds ci-build a c d", "ci-deps check ci-build e", "ci-deps ci-build b"])
+        self.run_rows(["ci own 10 - a", "ci own 10 - b", "ci own 90 - c", "ci own 10 - d"], "--part", "2/2")
+        self.assertEqual(re.findall(r"CPU  make (\S+)", self.output.split("==== summary")[1]), ["a", "b", "d"])
         for part in "0/3", "4/3", "3", "a/b":
             self.assertIn("such as 2/4", self.run_rows(rows, "--part", part)[1])
 
-    def test_the_jobs_of_the_workflow_run_every_step_of_ci(self):
+    def test_the_jobs_of_the_workflow_run_every_step_of_the_full_run(self):
         root = STEPS.parents[2]
-        steps = [step for step in table.read(root) if step.run == "ci"]
+        steps = table.of_run(table.read(root), "full")
         jobs = re.findall(r"--part (\d+)/(\d+)", (root / ".github/workflows/ci.yml").read_text())
         self.assertEqual({step for number, count in jobs for step in table.part(steps, int(number), int(count))}, set(steps))
 
@@ -179,13 +197,13 @@ class Steps(unittest.TestCase):
         self.assertEqual((suites(plain), suites(plain, "SKIP_ASAN_SUITES=1")), (found, excluded))
 
     def test_a_malformed_row_is_named(self):
-        for row in ("fast - good", "own good", "own later good"):
+        for row in ("fast - good", "own good", "own later good", "ci own long - good"):
             self.assertIn("suites.txt:1: ", self.run_rows([row])[1])
 
     def test_unassigned_suites_are_found(self):
         (self.root / "Makefile").write_text("HELP_EVERYDAY := all\nall: ## build\nnew: ## a suite\n"
                                             "hidden:\n\tsh test/suites.sh test/some/test_a.py\n")
-        (self.root / table.TABLE).write_text("ci own - gone\n")
+        (self.root / table.TABLE).write_text("ci own - - gone\n")
         for name in ("some/test_a.py", "some/test_b.py", "forgotten/run.sh"):
             (self.root / "test" / name).parent.mkdir(exist_ok=True)
             (self.root / "test" / name).touch()

@@ -1,7 +1,7 @@
 .PHONY: sdk
-sdk: all web ## published client SDKs against a real server
+sdk: all web ## published client SDKs against a real server (SHORT=1: those for JavaScript and Go)
 	$(call install_deps,$(DEPS_TEST) $(DEPS_WEB) $(DEPS_SDK) nginx)
-	@sh test/suites.sh "sh test/sdk/run.sh" "sh test/sdk/run.sh defaults"
+	@sh test/suites.sh "sh test/sdk/run.sh defaults" $(if $(SHORT),,"sh test/sdk/run.sh")
 
 .PHONY: generated-clients
 generated-clients: server ## Java and TypeScript clients of openapi-generator, and the Spring Boot example

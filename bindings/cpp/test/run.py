@@ -3,6 +3,7 @@
 usage: sh test/network.sh python3 bindings/cpp/test/run.py [NAME...]      ends with "N passed, N failed"
 """
 import concurrent.futures
+import functools
 import os
 import pathlib
 import re
@@ -25,15 +26,19 @@ SANITIZED = ["-g1", "-fsanitize=address"]
 FLAGS = {"rules": SANITIZED, "features": SANITIZED, "embed": ["-fno-exceptions", "-fno-rtti"]}     # others: precompiled
 
 
+@functools.cache
 def build(source):
     subprocess.check_call([*COMPILE, *FLAGS.get(source.stem, ["-include", OUT / "all.hpp"]), source,
                            "-o", OUT / source.stem, "-L", STAGE / "lib", "-lwkim", "-Wl,-rpath,%s/lib" % STAGE])
+    return OUT / source.stem
 
 
 def setUpModule():
     OUT.mkdir(exist_ok=True)
     (OUT / "all.hpp").write_text("#include <wkim/wkim.hpp>\n#include <iostream>\n")
     subprocess.check_call([*COMPILE, "-x", "c++-header", OUT / "all.hpp", "-o", OUT / "all.hpp.gch"])
+    if sys.argv[1:]:    # Named tests build only their own programs.
+        return
     with concurrent.futures.ThreadPoolExecutor(int(os.environ.get("JOBS", os.cpu_count()))) as pool:
         list(pool.map(build, [*CPP.glob("test/*.cpp"), *CPP.glob("examples/*.cpp")]))
 
@@ -41,7 +46,7 @@ def setUpModule():
 class Cpp(unittest.TestCase):
     def start(self, source):
         folder = self.enterContext(tempfile.TemporaryDirectory())
-        process = self.enterContext(subprocess.Popen(["timeout", "120", OUT / source.stem], cwd=folder, text=True,
+        process = self.enterContext(subprocess.Popen(["timeout", "120", build(source)], cwd=folder, text=True,
                                                      stdout=subprocess.PIPE))
         self.addCleanup(process.terminate)
         return process
@@ -69,13 +74,13 @@ class Cpp(unittest.TestCase):
 
     def test_rules(self):
         folder = self.enterContext(tempfile.TemporaryDirectory())
-        done = subprocess.run(OUT / "rules", cwd=folder, timeout=120, text=True, stderr=subprocess.PIPE)
+        done = subprocess.run(build(CPP / "test/rules.cpp"), cwd=folder, timeout=120, text=True, stderr=subprocess.PIPE)
         self.assertEqual(done.returncode, 0, done.stderr)
         self.assertIn("2000 events were dropped", done.stderr)
 
     def test_features(self):
         folder = self.enterContext(tempfile.TemporaryDirectory())
-        done = subprocess.run(OUT / "features", cwd=folder, timeout=240, text=True, stderr=subprocess.PIPE)
+        done = subprocess.run(build(CPP / "test/features.cpp"), cwd=folder, timeout=240, text=True, stderr=subprocess.PIPE)
         self.assertEqual(done.returncode, 0, done.stderr)
 
     def test_operating(self):
@@ -86,7 +91,7 @@ class Cpp(unittest.TestCase):
         subprocess.run("openssl req -x509 -newkey ec -pkeyopt ec_paramgen_curve:P-256 -nodes -subj /CN=test "
                        "-keyout key.pem -out cert.pem".split(), cwd=folder, check=True, capture_output=True)
         for _ in range(2):  # the second one has read tables before it exits
-            subprocess.run(OUT / "exit", cwd=folder, check=True, timeout=120, env={"MALLOC_PERTURB_": "165"})
+            subprocess.run(build(CPP / "test/exit.cpp"), cwd=folder, check=True, timeout=120, env={"MALLOC_PERTURB_": "165"})
 
     def test_embed_without_exceptions(self):
         self.prints_what_it_says("embed.cpp")

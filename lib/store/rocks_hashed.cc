@@ -20,6 +20,21 @@ using rocksdb::Slice;
 
 constexpr size_t TRAILER_BYTES = 8; // follow the user's key in an internal key
 
+// An entry begins with the length of its internal key, as a varint.  RocksDB declares
+// GetLengthPrefixedSlice for this, but defines it inline, so not every build exports it.
+Slice internal_key_of(const char *entry)
+{
+    size_t bytes = 0;
+
+    for (unsigned shift = 0;; shift += 7) {
+        const auto byte = static_cast<uint8_t>(*entry++);
+
+        bytes |= size_t{ byte & 0x7fU } << shift;
+        if (byte < 0x80)
+            return { entry, bytes };
+    }
+}
+
 // The first eight bytes of the user's key, which decide nearly every comparison.
 uint64_t start_of(const Slice &internal_key)
 {
@@ -57,7 +72,7 @@ class Slots
 
     void add(const char *entry)
     {
-        const int slot = slot_of(rocksdb::GetLengthPrefixedSlice(entry));
+        const int slot = slot_of(internal_key_of(entry));
         const std::lock_guard adding(add_lock_);
 
         slots_[slot].fresh.push_back(entry);
@@ -103,7 +118,7 @@ class Slots
 
         added.reserve(fresh.size());
         for (const char *entry : fresh)
-            added.push_back({ start_of(rocksdb::GetLengthPrefixedSlice(entry)), entry });
+            added.push_back({ start_of(internal_key_of(entry)), entry });
         std::sort(added.begin(), added.end(), before);
         std::merge(old.begin(), old.end(), added.begin(), added.end(), run->begin(), before);
         return run;

@@ -38,6 +38,7 @@ Q := $(if $(V),,@)
 SYSCONFDIR ?= $(if $(filter /usr,$(PREFIX)),/etc,$(PREFIX)/etc)
 SUDO ?= sudo
 MAKEFLAGS += --no-builtin-rules
+.DELETE_ON_ERROR:
 
 # Warnings are errors with WERROR=1 and in CI only: a user's compiler may know warnings that ours does not.
 WERROR ?= $(if $(filter true,$(CI)),1)
@@ -66,6 +67,7 @@ LIB_CXX := $(sort $(wildcard lib/store/*.cc))
 LIB_OBJ := $(LIB_CXX:%.cc=$(B)/%.o) $(LIB_SRC:%.c=$(B)/%.o) $(B)/gen/wkhook.pb-c.o $(B)/gen/pdk.pb-c.o
 SERVER_SRC := $(sort $(wildcard server/*.c))
 SERVER_OBJ := $(SERVER_SRC:%.c=$(B)/%.o)
+LOAD_OBJ := $(patsubst %.c,$(B)/%.o,$(sort $(wildcard server/tools/wkload/*.c)))
 SUPPORT_SRC := $(sort $(wildcard test/support/*.c))
 SUPPORT_OBJ := $(SUPPORT_SRC:%.c=$(B)/%.o)
 
@@ -190,7 +192,7 @@ $(B)/test/sim/nodes/nodes: $(NODES_SRC:%.c=$(B)/%.o) $(B)/libwkim-internal.a
 $(B)/test/perf/%: $(B)/test/perf/%.o $(B)/libwkim-internal.a $(B)/libtestsupport.a
 	$(Q)$(CC) -o $@ $< $(B)/libtestsupport.a $(B)/libwkim-internal.a $(LDFLAGS_ALL) $(LIB_LIBS)
 
-$(B)/wkload: $(patsubst %.c,$(B)/%.o,$(sort $(wildcard server/tools/wkload/*.c))) $(B)/libwkim.a
+$(B)/wkload: $(LOAD_OBJ) $(B)/libwkim.a
 	$(Q)$(CC) -o $@ $^ $(LDFLAGS_ALL) $(LIB_LIBS) -lm
 
 test: $(TEST_BIN) ## unit, property, scenario and allocation-failure tests (no installation)
@@ -205,7 +207,7 @@ install_deps = @OPTIONAL='$(2)' $(PROBE) install $(1)
 
 # A plain make installs nothing, and says what is missing before the compiler does.  Only the server needs jemalloc.
 PLAIN_GOALS := $(filter all lib server load,$(or $(MAKECMDGOALS),all))
-$(LIB_OBJ) $(SERVER_OBJ) $(B)/gen/wkhook.pb-c.h $(B)/gen/pdk.pb-c.h: | $(if $(PLAIN_GOALS),$(B)/probed)
+$(LIB_OBJ) $(SERVER_OBJ) $(LOAD_OBJ) $(foreach e,c h,$(B)/gen/wkhook.pb-c.$(e) $(B)/gen/pdk.pb-c.$(e)): | $(if $(PLAIN_GOALS),$(B)/probed)
 $(B)/probed: | $(filter deps,$(MAKECMDGOALS))
 	@$(PROBE) check $(filter-out pkg-config $(if $(filter all server,$(PLAIN_GOALS)),,libjemalloc-dev),$(DEPS_BUILD))
 	@mkdir -p $(@D) && touch $@
@@ -339,11 +341,19 @@ dist: ## source archive
 	@mkdir -p build
 	git archive --prefix=libwkim-$(VERSION)/ -o build/libwkim-$(VERSION).tar.gz HEAD
 
+# Each of these goals runs a parallel make of its own, or removes build/. Nothing may run beside that, as in
+# make -j all install, because two makes would write the same files.
+SERIAL_GOALS := clean dev run run-cluster install check quick integration release-check deb archive wheel bare-packages \
+	docs api-docs docs-test check-build unit-build ci-build compat-builds file-systems setup-changes $(if $(LONG),deployment ways)
+ifneq ($(filter $(SERIAL_GOALS),$(MAKECMDGOALS)),)
+.NOTPARALLEL:
+endif
+
 # The suites' targets live beside the suites. Those that draw cases at random take SEED.
 SEED ?= fresh
 include $(sort $(wildcard bindings/*/targets.mk pkgconfig/targets.mk test/*/targets.mk))
 
--include $(patsubst %.c,$(B)/%.d,$(wildcard server/tools/wkload/*.c)) $(LIB_OBJ:.o=.d) $(SERVER_OBJ:.o=.d) $(SUPPORT_OBJ:.o=.d) $(TEST_BIN:=.d) $(SIM_SRC:%.c=$(B)/%.d) $(NODES_SRC:%.c=$(B)/%.d) $(B)/test/scenario/raft_core.d
+-include $(LOAD_OBJ:.o=.d) $(LIB_OBJ:.o=.d) $(SERVER_OBJ:.o=.d) $(SUPPORT_OBJ:.o=.d) $(TEST_BIN:=.d) $(SIM_SRC:%.c=$(B)/%.d) $(NODES_SRC:%.c=$(B)/%.d) $(B)/test/scenario/raft_core.d
 
 clean: ## remove build/
 	rm -rf build

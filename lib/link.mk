@@ -26,6 +26,7 @@ $(B)/private/made: lib/private.sh $(B)/lib/loop/private.o
 
 # Some linkers refuse a version script with names that the library lacks.
 # nodelete: exit handlers and RocksDB's threads outlive a dlclose.
+# Only a library that waits for the private copies may search their folder, or it could meet a half-written one.
 $(B)/libwkim.so: $(LIB_OBJ) $(PRIVATE)
 $(B)/libwkim-node.so: $(NODE_OBJ) $(PRIVATE)
 $(B)/libwkim-codec.so: $(B)/codec.o
@@ -34,7 +35,7 @@ $(LIBRARIES:%=$(B)/lib%.so): lib/libwkim.map
 	  awk 'NR == FNR { has[$$3 ";"]; next } $$1 !~ /^wkim_/ || $$1 in has' - lib/libwkim.map | \
 	  sed -z 's/global:\n}/}/g' > $(@:.so=.map)
 	$(Q)$(CC) -shared -Wl,-soname,$(@F).$(SOVERSION),--version-script=$(@:.so=.map),-z,nodelete -o $@.$(VERSION) \
-	  $(filter %.o,$^) $(if $(PRIVATE),-L$(B)/private) $(LDFLAGS_ALL) \
+	  $(filter %.o,$^) $(if $(filter $(PRIVATE),$^),-L$(B)/private) $(LDFLAGS_ALL) \
 	  -Wl,--exclude-libs,ALL,--gc-sections,--as-needed,--start-group $(LIB_LIBS) -Wl,--end-group -lm
 	@ln -sf $(@F).$(VERSION) $@.$(SOVERSION)
 	@ln -sf $(@F).$(SOVERSION) $@

@@ -11,8 +11,3 @@ $(B)/launcher: pkgconfig/launcher.c
 $(B)/wheel-server: $(SERVER_OBJ) $(B)/libwkim.a $(B)/lib/loop/private.o $(PRIVATE)
 	$(Q)$(CC) -s -o $@ $(filter %.o %.a,$^) -L$(B)/private $(LDFLAGS_ALL) $(SERVER_LIBS) \
 	  -Wl,--as-needed,--start-group $(LIB_LIBS) -Wl,--end-group -lm
-
-# Each of these runs a parallel make of its own on the same files.
-ifneq ($(filter deb archive wheel bare-packages,$(MAKECMDGOALS)),)
-.NOTPARALLEL:
-endif

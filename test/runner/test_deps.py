@@ -45,6 +45,11 @@ class Packages(WithoutApt):
         self.assertIn("(by their names in Debian): libyaml-dev\nRun make deps", output)
         self.assertEqual(list(self.folder.glob("build/lib/**/*.o")), [])
 
+    def test_a_library_searches_only_the_private_copies_that_it_waits_for(self):
+        for name in "wkim", "wkim-node", "wkim-codec":
+            code, commands = self.make("-n", f"{self.folder}/build/lib{name}.so")
+            self.assertEqual((code, f"-L{self.folder}/build/private" in commands), (0, "lib/private.sh" in commands), name)
+
     def test_an_interrupted_download_of_the_pages_packages_is_repeated(self):
         web = self.folder / "server/web"
         for package in web, web / "console":

@@ -212,13 +212,12 @@ class StartsEmpty(Case):
                 list(pool.map(channel.ok, ["/channel/delete", "/channel"]))
                 self.assertEqual(channel.seen("ben"), NO_ACCESS)
 
-    def test_at_the_level_of_the_previous_release_and_after_a_crash(self) -> None:
+    def test_after_a_restart_and_a_crash(self) -> None:
         self.start(storage={"sync": True})
         channel = self.used()
         channel.ok("/channel/delete")
         self.server.stop()
-        (self.server.root / "data/data/state/FORMAT").write_text("wkim store 10\n")
-        self.assertEqual(self.server.start().call("GET", "/cluster/status")[1]["level"], 8)
+        self.server.start()
         channel.ok("/channel", subscribers=["chen"])
         self.server.kill()
         self.server.start()

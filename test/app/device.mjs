@@ -28,7 +28,8 @@ export async function mockBucket() {
     files: { s3: { publicUrl: `http://127.0.0.1:${server.address().port}`, bucket: 'chat', pathStyle: true, accessKey: 'test', secretKey: 'test' } } });
 }
 
-export const RELEASE = { version: '0.9.0', commit: '1ccc7bde' };
+export const RELEASE = { version: '0.10.0', commit: '6484a553' };
+export const RELEASE_0_9 = { version: '0.9.0', commit: '1ccc7bde' };
 
 // The items that an earlier adapter has left in a storage, by their keys for this address and user. `at` is the time of that.
 export function recordedCache(name, url, uid) {
@@ -37,11 +38,11 @@ export function recordedCache(name, url, uid) {
   return { at, items: Object.entries(items).map(([key, value]) => [prefix + key, value]) };
 }
 
-// The adapter of the last release, from git, as a script that defines `released`.
-export function releasedScript() {
+// The adapter of a release, from git, as a script that defines `released`.
+export function releasedScript({ commit } = RELEASE) {
   const [folder, web] = [fs.mkdtempSync(`${os.tmpdir()}/wkim-adapter-`), `${repository}/server/web/`];
   try {
-    execFileSync('tar', ['-x', '-C', folder], { input: execFileSync('git', ['archive', `${RELEASE.commit}:bindings/typescript/src`], { cwd: repository }) });
+    execFileSync('tar', ['-x', '-C', folder], { input: execFileSync('git', ['archive', `${commit}:bindings/typescript/src`], { cwd: repository }) });
     return createRequire(web)('esbuild').buildSync({ bundle: true, write: false, globalName: 'released', nodePaths: [`${web}node_modules`],
       stdin: { resolveDir: folder, contents: "export * as adapter from './index.ts'; export { cache } from './cache/index.ts';" } }).outputFiles[0].text;
   } finally {
@@ -50,7 +51,7 @@ export function releasedScript() {
 }
 
 let loaded;
-// That adapter, as the option `release` of a tab.
+// The last release's adapter, as the option `release` of a tab.
 export const lastRelease = () => loaded ??= new Function(`${releasedScript()}; return released;`)();
 
 export const storeOf = (items = new Map()) => ({ items, getItem: (key) => items.get(key), setItem: (key, value) => items.set(key, value), removeItem: (key) => items.delete(key) });

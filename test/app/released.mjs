@@ -4,7 +4,7 @@ import assert from 'node:assert/strict';
 import { isDeepStrictEqual } from 'node:util';
 import { eventually } from '../sdk/suite.mjs';
 import { RUNS } from './client.mjs';
-import { RELEASE, releasedScript, sendFile, show, wordsOf } from './device.mjs';
+import { RELEASE, RELEASE_0_9, releasedScript, sendFile, show, wordsOf } from './device.mjs';
 
 // It has every field of the object, so that an added one shows, and the values of those that do not name a time or an id.
 const formOf = (m) => m && [Object.keys(m).sort(), wordsOf(m), m.messageSeq, m.status, m.reason, m.send, m.rootSeq, m.thread, m.threadLine,
@@ -84,7 +84,11 @@ async function compare(world) {
       }
     });
   }
+}
+
+async function openCache(world, { version, commit }) {
   await world.check(`the cache that ${version} has stored opens without a network`, async () => {
+    const release = new Function(`${releasedScript({ commit })}; return released;`)();
     const device = await world.deviceOf(`stored-${version}`);
     const { uid } = device;
     await world.visit(device, [[uid]], { release });
@@ -97,6 +101,7 @@ async function compare(world) {
 
 export async function released(world) {
   await compare(world);
+  for (const release of [RELEASE, RELEASE_0_9]) await openCache(world, release);
   for (const version of ['0.7.0', '0.8.0']) {
     await world.check(`the cache that ${version} has stored opens without a network`, async () => {
       const device = await world.deviceOf(`stored-${version}`);

@@ -1,10 +1,10 @@
 // The CPU time that <wkim-chat> costs the page's main thread with 200 chats and with 2,000: for its start, and for an incoming message.
-// The element of the last release is built from git and measured in the same run. Each figure is the median of ROUNDS visits.
+// The element of release 0.9.0, which drew every chat, is built from git and measured in the same run. Each figure is the median of ROUNDS visits.
 import assert from 'node:assert/strict';
 import { execFileSync } from 'node:child_process';
 import fs from 'node:fs';
 import os from 'node:os';
-import { RELEASE } from '../app/device.mjs';
+import { RELEASE_0_9 as RELEASE } from '../app/device.mjs';
 import { repository, sleep } from '../sdk/server.mjs';
 import { withChromium } from './browser.mjs';
 import { Host } from './host.mjs';
@@ -17,7 +17,7 @@ const AGE_MS = 61_000;
 const ROUNDS = Number(process.env.ROUNDS ?? 5);
 const median = (values) => values.toSorted((a, b) => a - b)[values.length >> 1];
 
-/** Returns a copy of the server, which finds the pages of the last release beside it. */
+/** Returns a copy of the server, which finds the pages of that release beside it. */
 function releasedServer(folder) {
   execFileSync('tar', ['-x', '-C', folder],
     { input: execFileSync('git', ['archive', RELEASE.commit, 'server/web', 'bindings/typescript/src'], { cwd: repository, maxBuffer: 1 << 26 }) });

@@ -1,5 +1,4 @@
 // An app without a cache: it chats, edits, uploads, reads and founds a group, and checks what it sees after each step.
-// The step marked "header" ends differently in the adapter of 0.9.0 if the server does not send X-WK-Defaults.
 // Run by test_adapter.py in examples/app, whose packages it uses.
 import assert from 'node:assert/strict';
 import { createRequire } from 'node:module';
@@ -71,7 +70,7 @@ timeline.seen(4, 1);
 await becomes('reading', async () => [row(), (await chat.unread()).total], [{ unread: 0, mentionSeq: 0 }, 0]);
 
 await say({ type: 8, name: 'by the back-end', url: 'https://example.com/a', size: 1 });
-await becomes('header: a file', () => [last().messageSeq, last().content instanceof chat.MessageFile], [5, true]);
+await becomes('a file', () => [last().messageSeq, last().content instanceof chat.MessageFile], [5, true]);
 await send(new chat.MessageFile(new Blob(['the bytes'], { type: 'text/plain' }), 'notes'));
 await becomes('an upload', () => [words().slice(4), last().status], [['by the back-end', 'notes'], sdk.MessageStatus.Normal]);
 assert.equal(await (await fetch(new URL(await chat.fileUrl(team, last().content.url), url))).text(), 'the bytes');

@@ -16,7 +16,7 @@ from typing import Any
 from file_places import Place
 from file_rules import File, Message, Rules
 from recordings import archive, cluster_of, data_of, unpack
-from releases import NEW, ROOT, V0_8, Case, run, srv, start, three
+from releases import NEW, ROOT, V0_9, Case, run, srv, start, three
 
 # isort: split
 import client_api
@@ -49,10 +49,10 @@ class World(Case):
         self.expiring: dict[str, float] = {}   # By file: when a message that the rules have already removed expires.
         self.steps: list[str] = []
         self.erased: set[str] = set()   # since the backup
-        self.epoch, self.has_records, self.have_clocks_jumped = "0", False, False
+        self.epoch, self.have_clocks_jumped = "0", False
         options = {"managerToken": "manager", "files": self.place.settings, "cluster": {"slotCount": SLOTS}, "storage": {"sync": False},
-                   "retention": {"on": seed % 2 == 1, "scanInterval": "1s"}, "defaults": "0.7"}
-        unpack(archive(V0_8), self.folder, "nodes-3")
+                   "retention": {"on": seed % 2 == 1, "scanInterval": "1s"}}
+        unpack(archive(V0_9), self.folder, "nodes-3")
         self.servers = cluster_of(options, token="manager")
         self.addCleanup(self.end, self.servers)
         self.nodes: list[srv.Server] = self.servers.nodes
@@ -164,7 +164,7 @@ class Changes(World):
             self.assertEqual(response.status, 200, response.body)
             return str(target["file_id"])
         name: str = srv.eventually(attempt, WAIT_S)
-        self.rules.files[name] = File(chat, uid, data, kind, self.has_records and bool(chat), declared, encrypted)
+        self.rules.files[name] = File(chat, uid, data, kind, bool(chat), declared, encrypted)
         return name
 
     def await_expiry(self, files: list[str]) -> None:

@@ -34,7 +34,7 @@ class Copies(Changes):
     def restore_beside(self, *flags: str) -> srv.Server:
         """In a folder its clock is a year ahead, so time seems to have ended files too.  A bucket would refuse such a node."""
         options = {"managerToken": "manager", "files": self.nodes[0].options["files"], "cluster": {"slotCount": SLOTS},
-                   "storage": {"sync": False}, "defaults": "0.7"}
+                   "storage": {"sync": False}}
         copy: srv.Server = self.serve(options, start=False, token="manager")
         client_api.open_port(copy)
         clock = Faults(copy.root)

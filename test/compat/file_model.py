@@ -1,6 +1,6 @@
 """Random changes to files and messages on three nodes, compared with file_rules.py.
 
-A run begins with the recorded cluster of 0.8.0 under 0.9.0, and upgrades node by node.
+A run begins with the recorded cluster of 0.9.0 under the previous release, and upgrades node by node.
 Each round kills a leader while files are due for deletion, and sets single clocks wrong.
 One round backs the cluster up halfway, and restores it at the end, first beside the cluster and then in its place.
 In each other round all clocks jump.  After the restore, each round also has a copy beside the cluster and damaged files.
@@ -60,7 +60,6 @@ class Model(Clocks, Copies, Damage):
             situations = SITUATIONS | FOLDER_SITUATIONS if isinstance(self.place, Folder) else SITUATIONS
             self.assertEqual(situations - (+self.rules.seen).keys(), set())
             self.assertEqual(set(states), {"unrecorded", "uploaded", "declared", "carried", "ended"})
-            self.assertTrue(self.of_level_7 & self.rules.stored())
             self.assertTrue(any(file.encrypted and file.recorded and file.stored for file in self.rules.files.values()))
 
     def step(self, *changes: str) -> None:
@@ -71,13 +70,11 @@ class Model(Clocks, Copies, Damage):
             self.seconds[change] += time.monotonic() - began
 
     def upgrade(self) -> None:
-        """Files get no record at feature level 7.  The first node of this build raises the cluster to 8, and `upgrade` to 9."""
+        """The cluster is at feature level 8, until the first node of this build raises it."""
         self.step(*["new_group"] * 3, *["send_new"] * 6, "upload", "upload_avatar", "send_encrypted", "name_any")
-        self.of_level_7 = self.rules.stored()
         for node in self.nodes:
             self.switch(node)
             srv.wait_for(lambda: all(one.post("/file/list", self.at(DIRECT, READER))[0] == 200 for one in self.nodes), WAIT_S)
-            self.has_records = True
             self.step("send_new", "name_any", "recall")
         srv.eventually(lambda: command(NEW, self.nodes[0], "upgrade"), WAIT_S)
         self.step(*["send_new"] * 6)

@@ -1,8 +1,10 @@
 """Writers that keep sending through every node of a cluster and remember what was acknowledged."""
 import base64
+import contextlib
 import http.client
 import itertools
 import threading
+from collections.abc import Iterator
 
 from releases import srv
 
@@ -24,7 +26,8 @@ def history(node, channel):
 class Load:
     def __init__(self, nodes):
         self.acknowledged = {node: [] for node in nodes}
-        self.stopping = threading.Event()
+        self.stopping, self.running = threading.Event(), threading.Event()
+        self.running.set()
         self.threads = [threading.Thread(target=self.write, args=(node,)) for node in nodes]
         for thread in self.threads:
             thread.start()
@@ -36,6 +39,7 @@ class Load:
             payload = base64.b64encode(name.encode()).decode()
             code = 0
             while code != 200:
+                self.running.wait()
                 if self.stopping.wait(0.005):
                     return
                 try:
@@ -53,6 +57,15 @@ class Load:
         def reached():
             assert all(len(self.acknowledged[node]) >= goal for node, goal in goals.items()), "writes have stalled"
         srv.eventually(reached, 40)
+
+    @contextlib.contextmanager
+    def paused(self) -> Iterator[None]:
+        """Saves CPU time while no node is being replaced."""
+        self.running.clear()
+        try:
+            yield
+        finally:
+            self.running.set()
 
     def stop(self):
         self.stopping.set()

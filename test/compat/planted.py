@@ -37,7 +37,7 @@ class Planted(unittest.TestCase):
         self.plant("lib/cluster/serve.c", "op = wk_cursor_u16(&cur);", "op = (uint16_t)wk_cursor_u32(&cur);")
         self.build()
         self.compat("test_rolling.Mixed.test_a_new_cluster_is_at_the_new_level_and_refuses_an_old_node", 0)
-        self.assertRegex(self.compat("test_rolling.Rolling.test_upgrade_and_rollback_under_load_lose_nothing", 1),
+        self.assertRegex(self.compat("test_rolling.UnderLoad.test_upgrade_and_rollback_under_load_lose_nothing", 1),
                          "Error: (writes have stalled|the server is not ready)")
 
     def test_a_changed_stored_row_is_found(self):

@@ -6,7 +6,6 @@ import sys
 
 import griffe
 
-griffe.stdlib_decorators.update({"wkim._compat.Overridable": {"property"}, "wkim._compat.growing": {"dataclass"}})  # of 0.9.0
 Kind = griffe.BreakageKind
 # A dataclass compares, hashes and copies its fields without these.
 GENERATED = ("__eq__", "__hash__", "__getstate__", "__setstate__", "__post_init__", "__slots__")
@@ -24,9 +23,6 @@ def is_harmless(breakage, exported):
     changed, old, new = breakage.obj, breakage.old_value, breakage.new_value
     if breakage.kind is Kind.ATTRIBUTE_CHANGED_VALUE:  # a field got a default, or kept it
         return old is None or str(old).startswith(f"field(default={new},")
-    if breakage.kind is Kind.PARAMETER_CHANGED_DEFAULT:  # The change log has the step for each of these.
-        return (old.name, str(old.default), str(new.default)) in {
-            ("enforce", "False", "None"), ("skip_seq", "0", "None"), ("files", "False", "True")}
     if breakage.kind is Kind.CLASS_REMOVED_BASE:  # its members are compared one by one
         return not exported & ({base.canonical_path for base in old} - {base.canonical_path for base in new})
     if breakage.kind is Kind.PARAMETER_MOVED:  # a base has gained a field

@@ -12,7 +12,7 @@ from typing import Any
 from unittest import mock
 
 from record_writes import Writes, logged
-from recordings import GIVEN_UP, SETTINGS, archive, await_webhooks, cluster_of, data_of
+from recordings import GIVEN_UP, SETTINGS, archive, await_webhooks, cluster_of, data_of, reminding
 from releases import ROOT, Case, command, launch, run, said, srv, start, three
 
 # isort: split
@@ -21,7 +21,7 @@ import test_erased_streams as streams
 from feed import Sink
 from programs import Postgres
 from receiver import Receiver
-from updates import User
+from updates import RED, User
 
 # Diagnostics, which name the folder and the machine.
 LEFT_OUT = shutil.ignore_patterns("LOG", "LOG.old.*", "*.sock")
@@ -43,7 +43,7 @@ class Recorder(Case):
     def setUp(self) -> None:
         super().setUp()
         self.facts: dict[str, Any] = {}
-        self.options = SETTINGS | self.old.own_options
+        self.options = SETTINGS
 
     def keep(self, source: Path, name: str) -> None:
         shutil.copytree(source, self.folder / name, ignore=LEFT_OUT)
@@ -72,7 +72,7 @@ class Recorder(Case):
             self.write(node, name)
             writes = Writes(node, name)
             writes.expiry(data_of(node))
-            self.facts["files"] |= writes.files(data_of(node))
+            self.facts["files"] |= writes.files(data_of(node)) | writes.listed_files()
             if name == "stored":
                 self.record_consumers(node)
                 writes.token_spellings()
@@ -94,6 +94,38 @@ class Recorder(Case):
         await_webhooks(node)
         self.record_backups(node)
         self.export(node, "export")
+        self.record_rehearsal(node)
+
+    def record_rehearsal(self, original: srv.Server) -> None:
+        """The folder has a file that is newer than the backup, which the restore counts."""
+        writes = Writes(start(self.old.server, original), "later")
+        self.facts["stray"] = writes.store("newer than the backup")
+        writes.ann.send(self.facts["stray"], wait=1)
+        self.assertEqual(original.stop(), 0)
+        node = self.serve(srv.merged(self.options, {"files": {"dir": "files"}}), start=False)
+        shutil.copytree(original.root / "data/files", node.root / "data/files")
+        self.assertIn(self.facts["stray"], command(self.old.server, node, "restore", self.folder / "backup", "--rehearsal"))
+        start(self.old.server, node).kill()
+        self.keep(data_of(node), "rehearsal/node")
+        self.keep(node.root / "data/files", "rehearsal/files")
+
+    def record_reminders(self) -> None:
+        """One user has been reminded, the reminder of a second waits for the webhook, and that of a third is not due yet."""
+        hook = Receiver()
+        self.addCleanup(hook.close)
+        node = self.serve(srv.merged(self.options, reminding(hook.url)), start=False)
+        for uid, after, answer in ("reminded", "1s", 200), ("pending", "1s", 503), ("queued", "720h", 503):
+            node.options["webhook"]["unreadAfter"], hook.status = after, answer
+            node.write_config()
+            User(start(self.old.server, node), "ann", channel_id=uid, channel_type=1).send("unread", wait=1, **RED)
+            if uid != "queued":
+                srv.wait_for(lambda: uid in str(hook.all("msg.unread", accepted=False)), 60, "the reminder")  # noqa: B023
+            if uid == "reminded":
+                await_webhooks(node)
+            else:
+                node.kill()
+        self.assertLessEqual({"REMIND_LATER", "REMIND_PUT", "REMIND_DONE"}, logged(data_of(node), 1).keys())
+        self.keep(data_of(node), "reminders")
 
     def record_erased_streams(self, node: srv.Server) -> None:
         with mock.patch.object(streams, "EVENT_IDS", itertools.count(10**6)):   # The tests count from 0.
@@ -116,7 +148,7 @@ class Recorder(Case):
 
     def record_backups(self, node: srv.Server) -> None:
         program = self.old.server
-        command(program, node, "backup", "saved", "--files")
+        command(program, node, "backup", "saved")
         self.keep(node.root / "data/backups/saved", "backup")
         for name, flags in ("backup.stream", []), ("backup.dedup", ["--dedup"]):
             (self.folder / name).write_bytes(subprocess.check_output([program, "backup", "-", *flags, "-c", node.config], timeout=600))
@@ -174,6 +206,7 @@ class Recorder(Case):
 
     def runTest(self) -> None:
         self.record_node()
+        self.record_reminders()
         self.record_cluster()
         (self.folder / "facts.json").write_text(json.dumps(self.facts, indent=1))
         pack(self.folder, archive(self.old))

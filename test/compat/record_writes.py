@@ -78,7 +78,7 @@ class Writes:
 
     def all(self) -> None:
         for part in (self.messages, self.connection, self.updates, self.erasure, self.devices, self.people, self.mention, self.room,
-                     self.threads):
+                     self.threads, self.binding):
             part()
 
     def every_slot(self) -> None:
@@ -162,6 +162,7 @@ class Writes:
             owner.ok("/message/report", message_id=ann.send(words, wait=1))
         self.manage("reports/dismiss", {"ids": [self.manage("reports?limit=100")["items"][0]["id"]]})
         owner.ok("/group/settings", who_sends="admins")
+        self.ok("/group/settings", channel_id=groups[0], channel_type=2, url=f"https://example.com/{self.name}")
         ben.ok("/group/leave")
         self.ok("/group/disband", login_uid=uid, channel_id=groups[1], channel_type=2)
 
@@ -180,15 +181,33 @@ class Writes:
         for more in {}, {"topic": "re:1"}:
             user.send(text("a thread"), wait=1, **more)
 
+    def binding(self) -> None:
+        """The bound user is no subscriber.  The group also gets a limit, which is awake on a node with retention."""
+        group = self.group("commands", "ann").channel
+        self.ok("/message/cmd/bind", uid=f"{self.name}-bound", **group)
+        self.ok("/channel/retention", max_messages=1000, **group)
+
+    def store(self, content: str) -> str:
+        target = Owner(self.node, "ann").ok("/file/upload", **ROOM, size=len(content), content_type="text/plain", for_message=True)
+        assert put(target, content.encode()).status == 200
+        return str(target["file_id"])
+
+    def listed_files(self) -> dict[str, str]:
+        """The contents of two files that messages carry only by their file_ids, of which an edit has set one."""
+        kept = {self.store(content): content for content in (f"listed in {self.name}", f"edited in {self.name}")}
+        listed, edited = kept
+        self.ann.send("encrypted", file_ids=[listed], wait=1)
+        self.ann.ok("/message/update", **edit(self.ann.send("encrypted", wait=1), "encrypted again"), file_ids=[edited])
+        return kept
+
     def files(self, data: Path) -> dict[str, str]:
         """The content of the file that stays, by its id.  The message of a second one is recalled."""
         kept, before = {}, logged(data)["FILE_STEPS"]
         for content in f"kept in {self.name}", f"recalled in {self.name}":
-            target = Owner(self.node, "ann").ok("/file/upload", **ROOM, size=len(content), content_type="text/plain", for_message=True)
-            assert put(target, content.encode()).status == 200
-            message = self.ann.send(json.dumps({"type": 8, "url": target["file_id"], "name": "notes"}), wait=1)
+            file_id = self.store(content)
+            message = self.ann.send(json.dumps({"type": 8, "url": file_id, "name": "notes"}), wait=1)
             if content.startswith("kept"):
-                kept[target["file_id"]] = content
+                kept[file_id] = content
             else:
                 self.ann.ok("/message/revoke", message_id=message)
         # The leader notes the time of a file's end a moment later.

@@ -3,6 +3,7 @@ import gzip
 import json
 import random
 import re
+import shutil
 from pathlib import Path
 from typing import Any
 
@@ -55,6 +56,22 @@ def unpack(path: Path, folder: Path, *names: str) -> None:
 
 def data_of(node: srv.Server) -> Path:
     return Path(node.root / "data/data")
+
+
+def reminding(url: str) -> dict[str, Any]:
+    """One slot handles its periods in order, so a later reminder shows that the earlier ones are complete."""
+    return {"cluster": {"slotCount": 1}, "webhook": {"httpAddr": url, "focusEvents": ["msg.unread"], "unreadAfter": "1s"}}
+
+
+def move_in(recorded: Path, node: srv.Server) -> None:
+    """Gives the node this data directory as the original.  From level 9, a node knows a copy by its inode."""
+    shutil.copytree(recorded, data_of(node))
+    if (note := data_of(node) / "HOME_INODE").exists():
+        note.write_text(f"{data_of(node).stat().st_ino}\n")
+
+
+def stored_level(node: srv.Server) -> int:
+    return max(1, int((data_of(node) / "state/FORMAT").read_text().split()[-1]) - 2)
 
 
 def await_webhooks(node: srv.Server) -> None:

@@ -26,11 +26,10 @@ OPTIONS = {"tokenAuthOn": True, "auth": {"users": ["root:root-pw:*"]}, "jwt": {"
 
 
 class Release:
-    def __init__(self, commit, version, level, options=None):
+    def __init__(self, commit, version, level):
         self.commit, self.tree, self.version, self.level = commit, BUILD / "compat" / commit, version, level
         self.server = self.tree / "build/wkim-server"
-        self.own_options = options or {}
-        self.options = srv.merged(OPTIONS, {"feed": {"on": True}}) | self.own_options
+        self.options = srv.merged(OPTIONS, {"feed": {"on": True}})
 
     def build(self, *targets):
         subprocess.run(["sh", ROOT / "test/compat/build.sh", self.commit, *targets], check=True)
@@ -47,7 +46,8 @@ NUMBERED = [
     Release("06dae310", "0.6.0", 6),
     Release("38844edc", "0.7.0", 7),
     Release("107f96da", "0.8.0", 7),
-    Release("1ccc7bde", "0.9.0", 8, options={"defaults": "0.7"}),     # With this line, it behaves as today's build.
+    Release("1ccc7bde", "0.9.0", 8),
+    Release("6484a553", "0.10.0", 9),
 ]
 V0_1, V0_4, V0_8, V0_9 = (NUMBERED[minor - 1] for minor in (1, 4, 8, 9))
 PREVIOUS = NUMBERED[-1]
@@ -56,7 +56,7 @@ LONG = bool(os.environ.get("LONG"))
 
 
 def long(test):
-    """Tags a test that needs the build of 0.8.0, which only `make compat LONG=1` makes."""
+    """Tags a test that needs the build of 0.9.0, which only `make compat LONG=1` makes."""
     return test if LONG else None
 
 
@@ -138,14 +138,7 @@ class Case(srv.Running, unittest.TestCase):
         module = importlib.util.module_from_spec(spec)
         spec.loader.exec_module(module)
 
-        class Calls(module.Calls):
-            """With the change log's step for a back-end that reads in the name of somebody who is no subscriber."""
-
-            def ok(self, path, body, headers=None):
-                reads = path in ("/channel/messagesync", "/channel/reads", "/conversation/sync", "/conversation/list", "/message/sync")
-                return super().ok(path, {"enforce": False, **body} if reads else body, headers)
-
-        cases = Calls(self, server).all()
+        cases = module.Calls(self, server).all()
         self.assertGreater(len(cases), 30)
         checks = {path: case(f"{prefix}{i}") for i, (path, case) in enumerate(cases.items()) if path not in without}
 
@@ -172,8 +165,12 @@ class Case(srv.Running, unittest.TestCase):
 
 
 if __name__ == "__main__":  # make compat-builds
+    if sys.argv[1:] == ["server"]:
+        PREVIOUS.build("server")
+        sys.exit()
     PREVIOUS.build("all", "examples", "mirror")
     if LONG:
         V0_8.build("all")
+        V0_9.build("server")
     if not (PREVIOUS.tree / ADAPTER).exists():
         run("npm", "run", "prepare", cwd=PREVIOUS.tree / "bindings/typescript")

@@ -1,17 +1,28 @@
-COMPAT_TESTS := test_rolling test_configurations test_floor_builds test_given_up test_programs test_data test_bindings test_consumers \
+COMPAT_TESTS := test_rolling test_floor_builds test_given_up test_programs test_data test_bindings test_consumers \
   test_names test_full_folder test_adapter test_conversion test_examples test_owner file_model.InFolder
 
-.PHONY: file-systems compat compat-planted compat-builds
-compat-builds: deps
-	$(call install_deps,$(DEPS_TEST) $(DEPS_WEB) $(DEPS_SDK) git iproute2 ccache clang-22 postgresql python3-venv btrfs-progs e2fsprogs xfsprogs \
+# These need only the two servers.  If ONLY names no others, nothing else is installed or built.
+SERVER_TESTS := test_rolling test_floor_builds test_given_up test_data test_names test_examples test_owner
+NEEDS_ALL := $(LONG)$(filter-out $(SERVER_TESTS) $(SERVER_TESTS:=.%),$(or $(ONLY),all))
+
+.PHONY: file-systems compat compat-planted compat-builds compat-servers
+compat-servers: deps
+	$(call install_deps,$(DEPS_TEST) git iproute2 ccache xz-utils)
+	@$(MAKE) -j$(JOBS) --no-print-directory server
+	@JOBS=$(JOBS) python3 test/compat/releases.py server
+
+compat-builds: compat-servers
+ifneq ($(NEEDS_ALL),)
+	$(call install_deps,$(DEPS_WEB) $(DEPS_SDK) clang-22 postgresql python3-venv btrfs-progs e2fsprogs xfsprogs \
 	  $(DEPS_GUIDES) nginx caddy prometheus prometheus-alertmanager curl jq)
 	@$(MAKE) -j$(JOBS) --no-print-directory all mirror $(B)/test/fault/shim.so
 	@JOBS=$(JOBS) LONG=$(LONG) python3 test/compat/releases.py
 	@python3 test/compat/test_bindings.py
 	@cd test/compat/goapi && go build -buildvcs=false -o ../../../build/compat/goapi
+endif
 
-compat: compat-builds app-packages ## data, programs and clusters of the previous release work with this build (ONLY=test_data, LONG=1)
-	@$(MAKE) --no-print-directory install-lib DESTDIR=$(abspath $(B))/stage PREFIX=/usr >/dev/null
+compat: compat-builds $(if $(NEEDS_ALL),app-packages) ## data, programs and clusters of the previous release work with this build (ONLY=test_rolling.UnderLoad, LONG=1)
+	$(if $(NEEDS_ALL),@$(MAKE) --no-print-directory install-lib DESTDIR=$(abspath $(B))/stage PREFIX=/usr >/dev/null)
 	@SUITE_JOBS=$(or $(SUITE_JOBS),2) sh test/suites.sh --parallel \
 	  $(if $(LONG),$(if $(ONLY),,"sh test/network.sh python3 test/guides/manual.py $(B) test/compat/setup.md")) \
 	  $(foreach t,$(or $(ONLY),$(COMPAT_TESTS)),"sh test/network.sh python3 test/compat/compat.py $(t)")
@@ -28,7 +39,9 @@ old-data: all mirror $(B)/test/fault/shim.so ## the recorded data of every relea
 	  $(if $(RELEASES),,$(foreach t,test_floor.FromLevel1 test_floor.FromLevel7 test_old_streams,\
 	  "sh test/network.sh python3 test/compat/compat.py $(t)"))
 
-record-data: compat-builds ## record the data of the previous release in test/compat/recorded (root)
+record-data: deps ## record the data of the previous release in test/compat/recorded (root)
+	$(call install_deps,$(DEPS_TEST) git iproute2 ccache postgresql xz-utils)
+	@PYTHONPATH=test/compat JOBS=$(JOBS) python3 -c 'import releases; releases.PREVIOUS.build("server", "mirror")'
 	@sh test/network.sh unshare -u sh -c 'hostname recorder && exec python3 test/compat/record.py'
 
 .PHONY: file-model

@@ -10,9 +10,9 @@ import client_api
 class App(Case):
     """adapter_app.mjs has one set of expected results.  The first test shows that they are those of the previous release."""
 
-    def check(self, adapter: Path, program: Path, **options: str) -> None:
+    def check(self, adapter: Path, program: Path) -> None:
         node = self.serve({"managerToken": "manager", "disableEncryption": False, "cluster": {"slotCount": 4},
-                           "clientApi": {"selfService": True}, "files": {"dir": str(self.folder)}, **options},
+                           "clientApi": {"selfService": True}, "files": {"dir": str(self.folder)}},
                           start=False, token="manager", preset={})
         client_api.open_port(node)
         start(program, node)
@@ -21,10 +21,10 @@ class App(Case):
         self.assertIn("the app has ended", said)
 
     def test_the_previous_adapter_with_its_own_server(self) -> None:
-        self.check(PREVIOUS.tree / ADAPTER, PREVIOUS.server, defaults="0.7")
+        self.check(PREVIOUS.tree / ADAPTER, PREVIOUS.server)
 
     def test_the_previous_adapter_with_this_server(self) -> None:
         self.check(PREVIOUS.tree / ADAPTER, NEW)
 
     def test_this_adapter_with_the_previous_server(self) -> None:
-        self.check(ROOT / ADAPTER, PREVIOUS.server, defaults="0.7")
+        self.check(ROOT / ADAPTER, PREVIOUS.server)

@@ -65,8 +65,6 @@ class Cpp(Case):
     def test_names(self):
         old, new = self.names(PREVIOUS.tree), self.names(ROOT)
         self.assertGreater(len(old), 500)
-        # The change log announces that these fields have become optional.
-        new = [name.replace("::enforce: std::optional<bool>", "::enforce: bool") for name in new]
         self.assertEqual([name for name in old if name not in new], [])
 
         def fields(names):

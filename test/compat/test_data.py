@@ -88,7 +88,6 @@ class Attachments(Case):
         ann = file_store.Owner(node, "ann")
         files.append(ann.store(b"picture"))
         command(NEW, node, "backup", "new")
-        self.assertEqual({label.read_bytes() for label in folder.glob("*/*/*.type")}, {b"image/png"}, "digests wait for the level")
         node.stop()
         for lost in folder, node.root / "data/data":
             shutil.rmtree(lost)

@@ -7,7 +7,6 @@ that unknown fields may be ignored.  The release's own test/api/test_docs.py pro
 """
 import copy
 import importlib.util
-import re
 from collections.abc import Iterator
 from pathlib import Path
 from types import ModuleType
@@ -18,9 +17,6 @@ from releases import NEW, Case, srv, start
 UNKNOWN = {"login_ip": "192.0.2.1", "log_uuid": "5f0c", "login_time": 1800000000, "operator_uid": "staff", "trace": {"id": [1]}}
 UNKNOWN_PARAMETER = {"name": "login_ip", "in": "query", "example": "192.0.2.1"}
 WITH_UNKNOWN = ", with unknown fields"
-# What the change log announces: a user sets no URL as an avatar, and may read no channel without a type.
-ANNOUNCED = re.compile(r"POST /profile/set (?!as the back-end).*: \(400, 'invalid_request'"
-                       r"|POST /(channel/messagesync|messages) with null for channel_type: \(403")
 Operation = dict[str, Any]
 Outcome = tuple[int, str | None, list[str]]  # the status, the error's code, and where the answer leaves the schema
 
@@ -75,7 +71,7 @@ class Examples(Case):
     def prepared(self, docs: ModuleType, program: Path) -> Any:
         """The release's test case, with a server of this program that holds the examples' data."""
         case = docs.Docs()
-        more = {"cluster": {"slotCount": 4}, "storage": {"sync": False}, "defaults": "0.7"}
+        more = {"cluster": {"slotCount": 4}, "storage": {"sync": False}}
         case.serve = lambda options: start(program, self.serve(srv.merged(options, more), start=False))
         case.addCleanup = self.addCleanup
         case.begin()
@@ -106,6 +102,5 @@ class Examples(Case):
             if method != "GET":  # it may have removed what later examples need
                 old.people()
                 new.people()
-        wrong = [text for text in wrong if not ANNOUNCED.match(text)]
         self.assertFalse(wrong, "\n".join(wrong))
         self.assertGreater(accepted, 400)

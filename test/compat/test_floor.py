@@ -5,9 +5,9 @@ test_recorded.py checks the plain raise of every recorded node, backup and clust
 import sys
 from pathlib import Path
 
-from recordings import SETTINGS, await_webhooks, data_of
-from releases import FLOOR, LEVEL, NEW, ROOT, V0_1, V0_8, command, console, run, said, srv, three
-from test_recorded import Recording, stored_level
+from recordings import SETTINGS, await_webhooks, data_of, stored_level
+from releases import FLOOR, LEVEL, NEW, ROOT, V0_1, V0_8, command, console, run, said, srv, three, with_a_new_level
+from test_recorded import Recording
 
 sys.path.append(str(ROOT / "test/fault"))
 
@@ -61,6 +61,7 @@ class Floor(Recording):
 class FromLevel7(Floor):
     old = V0_8
 
+    @with_a_new_level
     def test_the_verdict_asks_for_the_upgrade_until_it_is_done(self) -> None:
         def notices() -> list[dict[str, str]]:
             health = node.call("GET", "/cluster/health")[1]
@@ -69,7 +70,7 @@ class FromLevel7(Floor):
         node = self.killed().start(60)
         (notice,) = notices()
         self.assertEqual(notice["severity"], "notice")
-        self.assertIn(f"the feature level is {FLOOR}, and these fixes wait for level {LEVEL}", notice["text"])
+        self.assertIn(f"the feature level is {FLOOR}, and new features wait for level {LEVEL}", notice["text"])
         self.assertIn("`wkim-server upgrade`", notice["advice"])
         self.assertIn(notice["text"], said(NEW, node, "status"))
         command(NEW, node, "upgrade")

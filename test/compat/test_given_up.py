@@ -1,13 +1,13 @@
 """Refusals, given-up directories and stops, in a cluster with nodes of the previous release."""
 import signal
 
-from releases import NEW, Case, command, launch, said, srv, status
+from releases import NEW, Case, command, launch, said, srv
 
 # isort: split
 import trimming
 
 TOKEN = "the-join-token-of-this-test"
-OPTIONS = {"defaults": "0.7", "cluster": {"slotCount": trimming.SLOTS, "joinToken": TOKEN}}
+OPTIONS = {"cluster": {"slotCount": trimming.SLOTS, "joinToken": TOKEN}}
 # While a stopping node hands over its slots, a slot without a leader may be the first reason.
 REFUSED_FOR_1002 = r"(?s)\n- node 1002 .*\ndo not stop this node: "
 
@@ -23,20 +23,10 @@ class Refusals(Case):
     def says(self, node: srv.Server, words: str, *flags: str) -> None:
         srv.eventually(lambda: self.assertIn(words, said(NEW, node, "status", *flags)), 90)
 
-    def test_the_barrier_says_what_old_nodes_cannot_tell(self) -> None:
-        old = self.old.server
-        options = {"managerToken": "the-manager-token-of-this-test", "cluster": {"slotReplicaCount": 1}}
-        first, _, new = self.cluster(old, old, NEW, options=srv.merged(OPTIONS, options)).nodes
-        self.says(new, "run an earlier release, which cannot tell", "--wait", "--timeout", "0")
-        self.assertIn("earlier release, which cannot wait", command(NEW, first, "status", "--wait", code=2))
-        command(NEW, new, "replicas", "3")
-        command(NEW, new, "status", "--wait")
-
     def test_old_nodes_refuse_stop_and_give_up_a_new_one(self) -> None:
         old = self.old.server
         survivor, other, new = self.cluster(old, old, NEW, options=OPTIONS).nodes
-        self.says(new, "node 1001 refuses to report its state", "--wait", "--timeout", "0")
-        srv.wait_for(lambda: not status(new)["waits"], 120)
+        command(NEW, new, "status", "--wait")
         trimming.write(new, 1)
         set_token(new, "a-join-token-with-a-typo")
         self.says(new, "node 1002 runs, but its link is refused: cluster.joinToken differs")

@@ -3,10 +3,6 @@ import re
 
 from releases import NEW, PREVIOUS, ROOT, Case, command, run, srv, start
 
-# The previous release reports these only below the floor, or in ways of behaving that this build does not have.
-EVENTS_WITHOUT_A_CAUSE = {"admission_bypassed", "budgets_per_node", "earlier_release", "json_in_binary_frames"}
-CALLS_BELOW_THE_FLOOR = {("CALL", "PUSH_FILTER", "216")}
-
 
 def in_sources(tree, files, pattern):
     return {found for folder in ("lib", "server") for path in (tree / folder).rglob(files)
@@ -36,6 +32,13 @@ class Names(Case):
     def test_example_configurations_are_accepted(self):
         run(NEW, "check-config", "--config", PREVIOUS.tree / "server/wk.yaml", cwd=self.node().root)
 
+    def test_the_files_of_init_need_no_edit(self) -> None:
+        run(PREVIOUS.server, "init", "--out", self.folder, *(f"{1001 + i}@127.0.0.1:{11111 + i}" for i in range(3)))
+        configs = list(self.folder.glob("*.yaml"))
+        self.assertEqual(len(configs), 3)
+        for config in configs:
+            self.assertIn("ok, 0 warnings", run(NEW, "check-config", "--config", config, cwd=self.folder))
+
     def test_routes(self):
         def routes(tree):
             return in_sources(tree, "*.def", r'^WK_ROUTE\((\w+), "(\w+)", "([^"]+)"')
@@ -56,12 +59,12 @@ class Names(Case):
 
     def test_log_events(self):
         events = in_sources(PREVIOUS.tree, "*.c", r'_LOG_[A-Z]+,\s+"\w+",\s+"(\w+)"')
-        self.assert_kept(events - EVENTS_WITHOUT_A_CAUSE, in_sources(ROOT, "*.c", r'"(\w+)"'))
+        self.assert_kept(events, in_sources(ROOT, "*.c", r'"(\w+)"'))
 
     def test_slot_operations_keep_their_numbers_and_new_ones_need_a_higher_level(self):
         def operations(tree):
             rows = in_sources(tree, "ops.def", r"^IM_(\w+)\((\w+), (\d+),\s+([^,]+),")
             return {(kind, name, number): level for kind, name, number, level in rows}
         old, new = operations(PREVIOUS.tree), operations(ROOT)
-        self.assert_kept(old.keys() - CALLS_BELOW_THE_FLOOR, new)
+        self.assert_kept(old, new)
         self.assertEqual({op for op, level in new.items() if int(level) > PREVIOUS.level}, new.keys() - old.keys())

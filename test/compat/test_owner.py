@@ -1,9 +1,10 @@
-"""The previous release keeps no mark in its folder or bucket."""
+"""Below level 9, the previous release marks its folder or bucket, but stores no record of that."""
 import json
 import pathlib
 from typing import Any
 
-from releases import NEW, Case, command, srv, start, with_a_new_level
+from recordings import data_of
+from releases import NEW, Case, command, srv, start, status
 
 # isort: split
 import client_api
@@ -24,7 +25,7 @@ class Checks(Case):
         raise NotImplementedError
 
     def server(self) -> srv.Server:
-        options = {"defaults": "0.7", "files": {**self.place(), "deleteAfter": "1s"}, "search": {"on": False}}
+        options = {"files": {**self.place(), "deleteAfter": "1s"}, "search": {"on": False}}
         node: srv.Server = self.serve(srv.merged(client_api.OPTIONS, options), start=False, token="manager")
         client_api.open_port(node)
         return node
@@ -39,14 +40,27 @@ class Checks(Case):
         node.stop()
         start(program, node)
 
+    def at_level_8(self) -> srv.Server:
+        """Like a node that has joined a cluster of that level, it does not know that earlier releases have run on the data."""
+        node, empty = self.server(), start(self.old.server, self.node(cluster=client_api.OPTIONS["cluster"]))
+        self.assertEqual(empty.stop(), 0)
+        (data_of(empty) / "state/FORMAT").write_text("wkim store 10\n")
+        data_of(node).parent.mkdir(exist_ok=True)
+        data_of(empty).rename(data_of(node))
+        self.assertEqual(status(start(self.old.server, node))["level"], 8)
+        return node
+
     def check(self) -> None:
-        original, copy = self.server(), self.server()
-        start(self.old.server, original)
+        original, copy = self.at_level_8(), self.server()
         User(original, "ann").ok("/channel", subscribers=["ann", "bob"])
         picture = Owner(original, "ann").store(b"picture")
         User(original, "ann").send(json.dumps({"type": 2, "url": picture}))
-        command(self.old.server, original, "backup", "night", "--files")
+        command(self.old.server, original, "backup", "night")
         backup = original.root / "data/backups/night"
+        self.assert_deletes(original)
+        original.stop()
+        mark = self.mark()
+        self.assertIn(b"level 8", mark)
 
         command(NEW, copy, "restore", backup)
         start(NEW, copy)
@@ -59,18 +73,15 @@ class Checks(Case):
             node.call("POST", "/manager/v1/user/erase", {"uid": "ann"}, port="manager")
             srv.wait_for(lambda node=node: "erasure_delayed" in node.tail(100))
         online.stop()
-        command(NEW, copy, "upgrade")
-        self.switch(copy, NEW)
-        await_trouble(copy, "attachments_unowned")
-        self.assertEqual((self.kept(), self.mark()), ({picture}, b""))
+        self.assertEqual((self.kept(), self.mark()), ({picture}, mark))
 
+        # The raise is followed by a restart at once, after which only the record shows whose the mark is.
+        start(NEW, original)
+        srv.wait_for(lambda: b"level 9" in self.mark(), 30, "the renewal of the mark")
         for program in NEW, self.old.server, NEW:
             self.switch(original, program)
             self.assert_deletes(original)
-            self.assertIn(b"level 8", self.mark())
-        command(NEW, original, "upgrade")
-        self.assert_deletes(original)
-        self.assertIn(b"level 9", self.mark())
+            self.assertEqual(self.mark().split()[:4], mark.split()[:4], "the place or its owner has changed")
         await_trouble(copy, "attachments_copy")
         srv.wait_for(lambda: erasure_state(copy, "ann") == "done")
         self.assertEqual(fetch(Owner(original, "bob").link(picture)).body, b"picture")
@@ -86,8 +97,7 @@ class InFolder(Checks):
     def mark(self) -> bytes:
         return b"".join(path.read_bytes() for path in self.folder.glob("share/meta/owner"))
 
-    @with_a_new_level
-    def test_the_original_gets_the_mark_and_its_copies_delete_nothing(self) -> None:
+    def test_the_original_keeps_the_mark_and_its_copies_delete_nothing(self) -> None:
         self.check()
 
 
@@ -101,8 +111,7 @@ class InBucket(Checks):
     def mark(self) -> bytes:
         return self.bucket.objects.get("meta/owner", b"")
 
-    @with_a_new_level
-    def test_the_original_gets_the_mark_and_its_copies_delete_nothing(self) -> None:
+    def test_the_original_keeps_the_mark_and_its_copies_delete_nothing(self) -> None:
         self.bucket = self.enterContext(Bucket())
         self.addCleanup(self.bucket.shutdown)
         self.check()

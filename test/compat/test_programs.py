@@ -58,14 +58,11 @@ class Programs(Case):
     def test_cpp_sources(self):
         (self.folder / "wkim").symlink_to(ROOT / "bindings/cpp")
         source = PREVIOUS.tree / "bindings/cpp/test/features.cpp"
-        # The change log's step: `enforce` is optional now, so it cannot be assigned to a bool.
-        (self.folder / source.name).write_text(source.read_text().replace("= query.enforce = true;", "= true, query.enforce = true;"))
-        run("c++", "-std=c++20", "-fsyntax-only", "-I", self.folder, "-I", source.parent, "-I", ROOT / "include", self.folder / source.name)
+        run("c++", "-std=c++20", "-fsyntax-only", "-I", self.folder, "-I", ROOT / "include", source)
 
     def test_its_own_go_package(self):
         output = go(PREVIOUS.tree / "bindings/go", "test", "-vet=off", "-count=1", "-v", "-timeout=3m",
-                    "-run=" + "|".join([*GO_EXAMPLES, "Record", "Feed", "Edit"]),
-                    "-skip=TestEditsReactionsAndReceipts")  # It deletes a message as a user, which the change log rules out.
+                    "-run=" + "|".join([*GO_EXAMPLES, "Record", "Feed", "Edit"]))
         self.assertEqual(output.count("--- PASS: Example"), len(GO_EXAMPLES), output)
 
     def test_python_examples(self):

@@ -32,7 +32,10 @@ from recordings import (
     cluster_sizes,
     data_of,
     has_files,
+    move_in,
     records,
+    reminding,
+    stored_level,
     unpack,
 )
 from releases import BUILD, FIRST, FLOOR, NEW, NUMBERED, PREVIOUS, ROOT, V0_4, Case, Release, command, run, said, srv, status, three
@@ -49,7 +52,7 @@ from file_store import fetch, troubles
 from programs import Postgres
 from receiver import Receiver
 from test_erased_streams import Answer
-from updates import User
+from updates import RED, User, b64
 
 Faults = runpy.run_path(str(ROOT / "test/fault/load.py"))["Faults"]    # This folder has a load.py too.
 EMBEDDED = """
@@ -65,10 +68,6 @@ def needs(condition: Callable[[Release], object]) -> Callable[[Any], Any]:
         test.condition = condition
         return test
     return tag
-
-
-def stored_level(node: srv.Server) -> int:
-    return max(1, int((data_of(node) / "state/FORMAT").read_text().split()[-1]) - 2)
 
 
 class Recording(Case):
@@ -94,7 +93,7 @@ class Recording(Case):
 
     def killed(self, **options: Any) -> srv.Server:
         node = self.empty(**options)
-        shutil.copytree(self.recording / "node", data_of(node))
+        move_in(self.recording / "node", node)
         if has_files(self.old):
             shutil.copytree(self.recording / "files", node.root / "data/files")
         return node
@@ -177,12 +176,64 @@ class Recorded(Recording):
         node = self.killed().start(60)
         folder = node.root / "data/files"
         self.assertEqual(({name for name in self.facts["files"] if not (folder / name).exists()}, troubles(node)), (set(), {}))
-        mark = srv.wait_for(lambda: (folder / "meta/owner").exists() and (folder / "meta/owner").read_text())
-        command(NEW, node, "upgrade")
-        srv.wait_for(lambda: "level 9" in (folder / "meta/owner").read_text())
-        self.assertEqual(((folder / "meta/owner").read_text().split()[:4], troubles(node)), (mark.split()[:4], {}))
+        mark, recorded = folder / "meta/owner", self.recording / "files/meta/owner"
+        before = recorded.read_text() if self.old.level >= 9 else ""
+        srv.wait_for(lambda: mark.exists() and mark.read_text() != before, 60, "the node's mark")
+        self.assertIn(f"level {max(FLOOR, self.old.level)}", mark.read_text())
+        self.assertTrue(mark.read_text().startswith("".join(before.splitlines(True)[:2])), "the place or its owner has changed")
+        self.assertEqual(troubles(node), {})
         await_webhooks(node)
         self.assert_whole(node)
+
+    @needs(lambda release: release.level >= 9)
+    def test_a_copy_of_the_node_does_not_own_the_folder(self) -> None:
+        node = self.killed()
+        shutil.copy(self.recording / "node/HOME_INODE", data_of(node))
+        node.start(60)
+        srv.eventually(lambda: self.assertIn("attachments_waiting", troubles(node)), 60)
+        self.assertEqual((node.root / "data/files/meta/owner").read_text(), (self.recording / "files/meta/owner").read_text())
+
+    @needs(lambda release: release.level >= 9)
+    def test_the_stored_digests_show_damage(self) -> None:
+        """A file without a digest would get that of its damaged bytes."""
+        node = self.killed()
+        for file_id, content in self.facts["files"].items():
+            (node.root / "data/files" / file_id).write_text(content.swapcase())
+        command(NEW, node.start(60), "verify")
+        srv.eventually(lambda: self.assertIn(f"({len(self.facts['files'])})", troubles(node).get("attachments_lost", "")), 60)
+
+    @needs(lambda release: release.level >= 9)
+    def test_bindings_and_limits_still_act(self) -> None:
+        node = self.killed().start(60)
+        for name in "stored", "logged":
+            User(node, "ann", channel_id=f"{name}-commands", channel_type=2).send("command", header={"sync_once": 1}, wait=1)
+            srv.eventually(lambda: self.assertEqual(    # noqa: B023
+                [message["payload"] for message in node.post("/message/sync", {"uid": f"{name}-bound", "limit": 10})[1]], [b64("command")]))
+            limits = node.call("GET", f"/channel/retention?channel_id={name}-commands&channel_type=2")[1]
+            self.assertEqual((limits["max_messages"], limits["retention_on"]), (1000, 1))
+
+    @needs(lambda release: release.level >= 9)
+    def test_waiting_reminders_are_sent_and_sent_ones_are_not_repeated(self) -> None:
+        node = self.empty()
+        node.options = srv.merged(node.options, reminding(self.hook.url))
+        node.write_config()
+        move_in(self.recording / "reminders", node)
+
+        def reminded() -> set[str]:
+            return {reminder["uid"] for _, body in self.hook.all("msg.unread") for reminder in body}
+        node.start(60)
+        for uid in "reminded", "first", "second":
+            User(node, "ann", channel_id=uid, channel_type=1).send("unread", wait=1, **RED)
+            srv.wait_for(lambda: uid == "reminded" or uid in reminded(), 60, "a reminder")  # noqa: B023
+        srv.eventually(lambda: self.assertEqual(reminded(), {"pending", "queued", "first", "second"}), 60)
+
+    @needs(lambda release: release.level >= 9)
+    def test_a_rehearsal_stays_one_and_counts_the_newer_file(self) -> None:
+        node = self.empty()
+        move_in(self.recording / "rehearsal/node", node)
+        shutil.copytree(self.recording / "rehearsal/files", node.root / "data/files")
+        self.assertIn("makes no backups", command(NEW, node.start(60), "backup", "again", code=1))
+        srv.eventually(lambda: self.assertRegex(node.call("GET", "/metrics")[1], rf"(?m)^wkim_files\S* {len(self.facts['files']) + 1}$"))
 
     def test_the_killed_node_in_an_embedded_node(self) -> None:
         node = self.killed()
@@ -248,12 +299,11 @@ class Recorded(Recording):
 
     @needs(has_files)
     def test_the_attachments_of_a_backup_are_linked_and_come_back(self) -> None:
-        """They have no digests.  The folder's files get theirs at level 9, and the old backup then repairs one."""
+        """Below level 9 they have no digests.  The folder's files get theirs with the new backup, and the old one then repairs them."""
         old = self.folder / "old"
         shutil.copytree(self.recording / "backup.nightly", old)
         self.assertNotRegex(run(NEW, "check-backup", old), "damaged|lacks")
         node = self.killed(backup={"dir": str(self.folder)}).start(60)
-        srv.eventually(lambda: command(NEW, node, "upgrade"), 60)
         command(NEW, node, "backup", "new", "--previous", "old")
         for file_id in self.facts["files"]:
             self.assertTrue((old / "files" / file_id).samefile(self.folder / "new/files" / file_id))

@@ -3,25 +3,31 @@ import contextlib
 import re
 import shutil
 import subprocess
+from collections.abc import Callable
 
 from load import CHANNELS, Load, history
-from releases import LEVEL, NEW, Case, command, launch, run, srv, start, status, three, with_a_new_level, wkproto
+from recordings import SETTINGS, archive, cluster_of, data_of, stored_level, unpack
+from releases import LEVEL, NEW, NUMBERED, Case, command, launch, run, srv, start, status, three, with_a_new_level, wkproto
 
 # isort: split
 import checksums
+import client_api
+from file_store import Owner, stored, troubles
+from updates import User
 
 
 class Clusters(Case):
     def settle(self, cluster, level):
+        cluster.nodes[0].settle()
+        self.await_level(cluster, level)
+
+    def await_level(self, cluster: three.Cluster, level: int) -> None:
         def settled():
             for node in cluster.nodes:
                 seen = status(node)
                 self.assertEqual((seen["level"], seen["waits"], [n["linked"] for n in seen["nodes"]]),
                                  (level, [], [True] * 3))
                 self.assertTrue(all(n["leads"] for n in seen["nodes"]))
-        # Earlier releases have no barrier, and without a managerToken they do not report to it.
-        if all(node.launched == str(NEW) for node in cluster.nodes):
-            cluster.settle()
         srv.eventually(settled, 40)
 
     def load(self, cluster):
@@ -49,38 +55,69 @@ class Clusters(Case):
         self.assertIn(reason, answer["msg"])
 
 
-class Rolling(Clusters):
-    def test_upgrade_and_rollback_under_load_lose_nothing(self):
-        cluster = self.cluster(*[self.old.server] * 3)
-        self.settle(cluster, self.old.level)
-        load, verify = self.load(cluster), self.fill(cluster)
-        old = self.old.server
-        steps = [(NEW, 0), (NEW, 1), (NEW, 2), (old, 1), (old, 0), (old, 2), (NEW, 2), (NEW, 1), (NEW, 0)]
-        for step, (program, index) in enumerate(steps):
+class UnderLoad(Clusters):
+    """The short proof of a rolling upgrade and a rollback: make compat ONLY=test_rolling.UnderLoad."""
+
+    def roll(self, cluster: three.Cluster, check: Callable[[int], None]) -> None:
+        """Replaces each node with this build, and then with the previous release.  `check` gets the number of each step."""
+        load, old = self.load(cluster), self.old.server
+        for step, (program, index) in enumerate(((NEW, 0), (NEW, 1), (NEW, 2), (old, 1), (old, 0), (old, 2))):
             if step % 2:
                 cluster.nodes[index].kill()
             start(program, cluster.nodes[index])
             load.wait_for_progress()
-            self.settle(cluster, self.old.level)
-            verify()
-            verify = self.fill(cluster, f"step{step}-")
-            self.chat(cluster, f"chat{step}-")
-        command(NEW, cluster.nodes[1], "upgrade")
-        self.settle(cluster, LEVEL)
-        load.wait_for_progress()
+            with load.paused():
+                self.settle(cluster, self.old.level)
+                self.chat(cluster, f"chat{step}-")
+                check(step)
         load.verify()
-        verify()
         self.assertEqual(checksums.problems(cluster.nodes), [])
-        for node in cluster.nodes:
-            node.kill()
-            if self.old.level < LEVEL:
-                self.assert_old_release_refuses(node)
-        for node in cluster.nodes:    # without a new level, the way back stays open
-            launch(NEW if self.old.level < LEVEL else old, node)
-        cluster.wait()
-        self.settle(cluster, LEVEL)
-        load.verify()
 
+    def test_upgrade_and_rollback_under_load_lose_nothing(self) -> None:
+        """Every mutating route is used while one node runs this build, and again while one runs the previous release."""
+        cluster = self.cluster(*[self.old.server] * 3)
+        written: list[Callable[[], None]] = []
+
+        def check(step: int) -> None:
+            if step in (0, 3):
+                written.append(self.fill(cluster, f"step{step}-"))
+            elif step in (2, 5):
+                written.pop()()
+        self.roll(cluster, check)
+
+    def test_a_cluster_below_the_floor_is_raised_and_keeps_its_attachments(self) -> None:
+        """The previous release runs on the recorded data of the one before it, and nobody has run `wkim-server upgrade`."""
+        earlier = next(release for release in reversed(NUMBERED) if release.level < self.old.level)
+        share, mark = self.folder / "share", self.folder / "share/meta/owner"
+        cluster = cluster_of(srv.merged(SETTINGS, {"files": {"dir": str(share), "deleteAfter": "1s"}}))
+        self.addCleanup(self.end, cluster)
+        unpack(archive(earlier), self.folder, "nodes-3")
+        for number, node in enumerate(cluster.nodes):
+            shutil.copytree(self.folder / f"nodes-3/{number}", data_of(node))
+            (data_of(node) / "CLOCK").unlink()      # After such a long stop, a node would put off what it deletes by age.
+            client_api.open_port(node)
+            launch(self.old.server, node)
+        cluster.wait()
+        self.settle(cluster, earlier.level)
+        picture = srv.eventually(lambda: Owner(cluster.nodes[0], "ann").store(b"picture"))
+        User(cluster, "ann").send(f'{{"type":2,"url":"{picture}"}}', wait=1)
+        before = srv.wait_for(lambda: mark.exists() and mark.read_text())
+        self.assertIn(f"level {earlier.level}", before)
+
+        def check(step: int) -> None:
+            self.assertEqual([stored_level(node) for node in cluster.nodes], [self.old.level] * 3)
+            for node in cluster.nodes:
+                srv.eventually(lambda: self.assertEqual((troubles(node), Owner(node, "ben").read(picture)), ({}, (200, b"picture"))))  # noqa: B023
+            if step in (0, 2, 5):
+                scrap = Owner(cluster.nodes[0], "ben").store(b"scrap")
+                self.assertEqual(cluster.post("/file/delete", {"file_id": scrap})[0], 200)
+                srv.wait_for(lambda: scrap not in stored(share), 60, "the deletion")
+                self.assertIn(f"level {self.old.level}", mark.read_text())
+                self.assertEqual(mark.read_text().split()[:4], before.split()[:4], "the place or its owner has changed")
+        self.roll(cluster, check)
+
+
+class Rolling(Clusters):
     def test_the_new_program_tells_whether_an_old_node_may_be_stopped(self):
         def says(node, code, words):
             srv.eventually(lambda: self.assertIn(words, command(NEW, node, "status", "--ok-to-stop", code=code)), 60)
@@ -113,7 +150,7 @@ class Rolling(Clusters):
         self.assertRegex(srv.eventually(lambda: command(NEW, first, "status")),
                          rf"1002 .* {self.old.version}\n1003 .* {version}\n.* replicas per slot.*\n(storage of .*\n)*feature level {level}\n")
         self.assertIn(f"node 1002 supports only feature level {level}", command(NEW, first, "upgrade", code=1))
-        self.assertIn(f"node 1002 still runs release {self.old.version[:3]}", command(NEW, second, "upgrade", code=1))
+        self.assertIn(f"node 1002 still runs release {self.old.version}", command(NEW, second, "upgrade", code=1))
 
         start(NEW, second)
         srv.eventually(lambda: self.assertEqual([n["level"] for n in status(first)["nodes"]], [LEVEL] * 3))
@@ -123,8 +160,14 @@ class Rolling(Clusters):
         start(self.old.server, third)
         self.refused(first, "node 1003")
         start(NEW, third)
+        load = self.load(cluster)
         self.assertIn(f"feature level {LEVEL}", command(NEW, third, "upgrade"))
+        load.wait_for_progress()
+        load.verify()
         self.settle(cluster, LEVEL)
+        for node in cluster.nodes:
+            node.kill()
+            self.assert_old_release_refuses(node)
 
 
 class Mixed(Clusters):
@@ -162,7 +205,7 @@ class Mixed(Clusters):
             start(NEW, node)
         for node in cluster.nodes:
             srv.eventually(lambda node=node: command(NEW, node, "status"), 120)
-        srv.wait_for(lambda: not status(cluster)["waits"], 120)     # Without a managerToken, 0.9.0 does not report to the barrier.
+        cluster.settle()
         self.assertTrue(all(node["replicas"] < 6 for node in status(cluster)["nodes"]), "a node needs no peer")
         load = self.load(cluster)
         load.stop()
@@ -176,27 +219,6 @@ class Mixed(Clusters):
                 command(reader, restored, "restore", backup)
                 self.assertEqual(status(start(reader, restored))["level"], self.old.level)
                 self.assertEqual([history(restored, channel) for channel in CHANNELS], expected)
-
-    def test_an_old_node_follows_the_purge_of_a_reused_id(self):
-        def ok(node, path, **body):
-            code, answer = node.post(path, {"channel_id": "class", "channel_type": 2, **body})
-            self.assertEqual(code, 200, answer)
-            return answer
-
-        cluster = self.cluster(NEW, self.old.server, NEW, options=srv.merged(self.old.options, {"cluster": {"slotCount": 3}}))
-        first, second, _ = cluster.nodes
-        self.settle(cluster, self.old.level)
-        ok(first, "/channel", subscribers=["ann"])
-        ok(first, "/message/send", from_uid="ann", payload="b2xk", wait=1)
-        ok(first, "/channel/delete")
-        second.stop()       # A leader of the old release would bring the group back.
-        srv.eventually(lambda: ok(first, "/channel", subscribers=["ben"]), 60)
-        for node in second, *cluster.nodes[::2]:
-            start(self.old.server, node)
-            self.settle(cluster, self.old.level)
-        self.assertEqual(ok(second, "/channel/messagesync", login_uid="ben", enforce=True)["messages"], [])
-        self.assertEqual(second.call("GET", "/channel/subscribers?channel_id=class&channel_type=2")[1]["subscribers"], ["ben"])
-        self.assertEqual(checksums.problems(cluster.nodes), [])
 
     def test_a_new_cluster_is_at_the_new_level_and_refuses_an_old_node(self):
         cluster = self.cluster(NEW, NEW, NEW)

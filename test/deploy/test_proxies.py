@@ -212,14 +212,6 @@ class Faults(ExampleTest):
         self.assertEqual(set(stored.values()), {1})
         self.assertEqual(acknowledged - set(stored), set())
 
-    def start_the_last_release(self):
-        """It refuses the example's dialect, which the nodes get when they restart."""
-        environments = [self.services[name]["environment"] for name in NODES]
-        dialects = [environment.pop("WK_COMPAT") for environment in environments]
-        self.start_nodes(PREVIOUS.server)
-        for environment, dialect in zip(environments, dialects, strict=True):
-            environment["WK_COMPAT"] = dialect
-
     def test_one_failing_node_is_not_an_outage(self):
         seed = int(os.environ["SEED"]) if os.environ.get("SEED", "").isdigit() else random.randrange(10**6)
         print(f"SEED={seed}")
@@ -227,7 +219,7 @@ class Faults(ExampleTest):
         for name in NODES:
             self.services[name]["environment"].update(WK_MANAGERTOKEN=TOKEN, WK_CLUSTER_SLOTCOUNT=8, WK_TOKENAUTHON="false")
         if LONG:
-            self.start_the_last_release()
+            self.start_nodes(PREVIOUS.server)
         else:
             self.start_nodes()
         self.wait_for_status("node1")

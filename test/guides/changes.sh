@@ -65,9 +65,9 @@ process_of_node() { systemctl show --value -p MainPID wkim; }
 
 # That build has no pages, so today's stand in for them.
 install_previous_release() {
-    make -s -C "$REPOSITORY/build/compat/1ccc7bde" -o server -o load install-server
+    make -s -C "$REPOSITORY/build/compat/6484a553" -o server -o load install-server
     cp -R "$REPOSITORY/build/web/chatdemo" /usr/local/share/wkim/
-    [ "$(wkim-server version)" = 'wkim-server 0.9.0' ]
+    [ "$(wkim-server version)" = 'wkim-server 0.10.0' ]
 }
 
 replace_program() { # INSTALLER [OPTION_OF_STATUS]

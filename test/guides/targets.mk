@@ -55,6 +55,6 @@ setup-loss: server load web ## each machine of a cluster from wkim-setup is lost
 	@sh test/suites.sh "sh test/network.sh python3 test/guides/manual.py $(B) test/guides/setup-loss.md"
 
 .PHONY: setup-changes
-setup-changes: server load web compat-builds ## servers and clusters from wkim-setup change their name and keys, and upgrade from 0.9.0 (root)
+setup-changes: server load web compat-builds ## servers and clusters from wkim-setup change their name and keys, and upgrade from the previous release (root)
 	$(call install_deps,python3 curl openssl jq caddy prometheus prometheus-alertmanager $(DEPS_GUIDES))
 	@sh test/suites.sh "sh test/network.sh python3 test/guides/manual.py $(B) test/guides/setup-changes.md test/compat/setup-upgrade.md"

@@ -1,6 +1,6 @@
 """Attachments in a folder: the node's memory while 100 slow clients move files of 100 MiB and others chat, the CPU
-time of a download as a ratio to nginx with sendfile, and that of an upload as a ratio to release 0.9.0, which takes no digest.  It needs
-about 5 GiB of free disk space, and the build of that release that `make perf-files` makes, or the server that WITHOUT_DIGESTS names."""
+time of a download as a ratio to nginx with sendfile, and that of an upload as a ratio to the last release.  It needs
+about 5 GiB of free disk space, and the build of that release that `make perf-files` makes, or the server that LAST_RELEASE names."""
 import contextlib
 import os
 import pathlib
@@ -21,8 +21,8 @@ from file_store import MIB, Owner, Target, begin, begin_put, in_folder, response
 
 SIZE, PIECE, CLIENTS, SLOW_RATE = 100 * MIB, 256 * 1024, 100, 2 * MIB
 MEMORY_MAX, RATIO_MAX, ROUNDS = 64 * MIB, 1.5, 5
-WITHOUT_DIGESTS = os.environ.get("WITHOUT_DIGESTS", srv.ROOT / "build/1ccc7bde/build/wkim-server")
-UPLOADS, UPLOAD_RATIO_MAX = {2000: 400, MIB: 100, SIZE: 2}, 1.3   # For each size, a round has so many files.
+LAST_RELEASE = os.environ.get("LAST_RELEASE", srv.ROOT / "build/6484a553/build/wkim-server")
+UPLOADS, UPLOAD_RATIO_MAX = {2000: 400, MIB: 100, SIZE: 2}, 1.1   # For each size, a round has so many files.
 NGINX = """daemon off; master_process off; pid nginx.pid; error_log stderr; events {}
 http { access_log off; sendfile on; tcp_nopush on; client_body_temp_path .; proxy_temp_path .; server { listen 127.0.0.1:%d; root %s; } }"""
 
@@ -117,9 +117,9 @@ class Uploads(srv.Running, unittest.TestCase):
         server, ann, _ = start(self, in_folder(folder), {"clientApi": {"requestsPerSecond": 0}})
         return server.process.pid, ann, folder
 
-    def test_cpu_time_beside_the_release_without_digests(self) -> None:
+    def test_cpu_time_beside_the_last_release(self) -> None:
         new = self.uploader()
-        with mock.patch.object(srv, "PROGRAM", str(WITHOUT_DIGESTS)):
+        with mock.patch.object(srv, "PROGRAM", str(LAST_RELEASE)):
             old = self.uploader()
 
         def upload_cost(pid: int, ann: Owner, folder: pathlib.Path, data: bytes) -> float:
@@ -136,7 +136,7 @@ class Uploads(srv.Running, unittest.TestCase):
             pairs = [[upload_cost(*side, data) for side in (new, old)] for _ in range(ROUNDS)]
             ratio = statistics.median(now / then for now, then in pairs)
             now, then = map(statistics.median, zip(*pairs, strict=True))
-            print(f"an upload of {size} bytes: {now:.2f} ms, on 1ccc7bde {then:.2f} ms, ratio {ratio:.2f}, at most {UPLOAD_RATIO_MAX}")
+            print(f"an upload of {size} bytes: {now:.2f} ms, in the last release {then:.2f} ms, ratio {ratio:.2f}, at most {UPLOAD_RATIO_MAX}")
             with self.subTest(size):
                 self.assertLessEqual(ratio, UPLOAD_RATIO_MAX)
 

@@ -437,7 +437,7 @@ ROWS = {
                       targets={"us_each": "<= 1.15"}),
     "app-single": Row("the app on one node and on three", whole_app, side=ONE_NODE, reference="build"),
     "app-session": Row("the app on one node: a session's CPU time in the node and in Caddy", functools.partial(whole_app, nodes=1),
-                       targets={"total_us_each": "<= 0.8 of 1ccc7bde"}),
+                       targets={"total_us_each": "<= 1.05"}),
     "app-capacity": Row("the sessions a second at which one core, with a node and Caddy, answers 99% within 200 ms",
                         functools.partial(whole_app, nodes=1, finds_capacity=True), reference="build"),
     "app-reminders": Row("the app with webhook.unreadAfter and without", whole_app, side=REMINDING, reference="build",

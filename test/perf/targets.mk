@@ -50,10 +50,10 @@ perf-growth: server load ## one node with 100,000 and 1 million channels, and wi
 perf-memory: server load ## resident memory per idle connection and per replica (CONNECTIONS=5000)
 	@sh test/network.sh python3 test/perf/memory.py
 
-LAST_RELEASE := build/1ccc7bde/build/wkim-server
+LAST_RELEASE := build/6484a553/build/wkim-server
 $(LAST_RELEASE):
-	@test -d build/1ccc7bde || { mkdir -p build/1ccc7bde && git archive 1ccc7bde | tar -x -C build/1ccc7bde; }
-	@MAKEFLAGS= $(MAKE) -s -C build/1ccc7bde -j$(JOBS) OPT='$(OPT) -w' COMMIT=1ccc7bde server
+	@test -d build/6484a553 || { mkdir -p build/6484a553 && git archive 6484a553 | tar -x -C build/6484a553; }
+	@MAKEFLAGS= $(MAKE) -s -C build/6484a553 -j$(JOBS) OPT='$(OPT) -w' COMMIT=6484a553 server
 
 .PHONY: perf-app
 perf-app: server load $(LAST_RELEASE) ## a session's CPU time beside the last release, and the sessions a second of one core (ARGS=app-capacity)

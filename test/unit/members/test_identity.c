@@ -144,7 +144,7 @@ static void strangers_are_told_why(void **state)
     says(WK_MEMBERS_FOREIGN, "another cluster", &c, NULL);
     c = claim_of(2, 1);
     c.level = WK_LEVEL_FLOOR - 1;
-    says(WK_MEMBERS_TOO_OLD, "stop all nodes, or go through 0.9.0", &c, NULL);
+    says(WK_MEMBERS_TOO_OLD, "stop all nodes, or go through 0.10.0", &c, NULL);
     c.level = WK_LEVEL_FLOOR;
     m.level = WK_LEVEL_FLOOR + 1;
     says(WK_MEMBERS_TOO_OLD, "install a newer release", &c, NULL);

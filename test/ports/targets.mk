@@ -1,7 +1,8 @@
-.PHONY: objects with-gcc12 with-clang with-musl with-conda arm64-unit arm64-cluster archive-test wheel-test
+.PHONY: objects with-gcc12 with-clang with-musl newest-rocksdb with-conda arm64-unit arm64-cluster archive-test wheel-test
 PORTS_MAKE = $(MAKE) -j$(JOBS) --no-print-directory WERROR=1
 PORTS_TEST = sh test/suites.sh "sh test/network.sh python3 test/ports/test_ports.py $(1)"
-conda_environment = @[ -f build/$(1)/complete ] || { \
+# An environment is made again after a day, so that it has the newest versions.
+conda_environment = @[ -n "$$(find build/$(1)/complete -mtime -1 2>/dev/null)" ] || { rm -rf build/$(1) && \
   micromamba create -y -q -p $(abspath build/$(1)) -c conda-forge $(2) && touch build/$(1)/complete; }
 
 objects: $(LIB_SRC:%.c=$(B)/%.o) $(SERVER_OBJ)
@@ -26,6 +27,36 @@ with-musl: deps ## the C files of library and server compile for musl without wa
 	  [ ! -e $$name ] || cp -RLpu --parents $$name $(abspath build/musl/include) || exit 1; done; done
 	+@$(PORTS_MAKE) B=build/musl CC="musl-gcc -isystem build/musl/include" objects
 	@echo "1 passed, 0 failed"
+
+# Only the files that use RocksDB are compiled again.  They are always optimised, because inlining decides which of
+# its symbols they need.  The compiler sees only relative paths, so that ccache finds them in another clone.
+NEWEST := $(B)/newest-rocksdb
+NEWEST_ENV := build/rocksdb-env
+NEWEST_FLAGS := -O2 -isystem $(NEWEST_ENV)/include
+USES_ROCKSDB := $(patsubst %,%.o,$(basename $(shell grep -lE 'rocksdb(_|::)' lib/store/*.c lib/store/*.cc)))
+NEWEST_OBJ := $(USES_ROCKSDB:%=$(NEWEST)/%) $(filter-out $(USES_ROCKSDB:%=$(B)/%),$(LIB_OBJ))
+NEWEST_TESTS := $(addprefix $(NEWEST)/,test_rocks test_store)
+NEWEST_LINK = $(CC) $(TEST_LINKER) -o $@ $^ -L$(NEWEST_ENV)/lib -Wl,-rpath,$(abspath $(NEWEST_ENV))/lib $(LDFLAGS_ALL)
+$(NEWEST)/%.o: %.c $(NEWEST_ENV)/complete
+	@mkdir -p $(@D)
+	$(Q)$(CC) $(filter-out $(OPT),$(CFLAGS_ALL)) $(NEWEST_FLAGS) -c -o $@ $<
+$(NEWEST)/%.o: %.cc $(NEWEST_ENV)/complete
+	@mkdir -p $(@D)
+	$(Q)$(CXX) $(filter-out $(OPT),$(CXXFLAGS_ALL)) $(NEWEST_FLAGS) -c -o $@ $<
+$(NEWEST)/wkim-server: $(SERVER_OBJ) $(NEWEST_OBJ)
+	$(Q)$(NEWEST_LINK) $(SERVER_LIBS) $(LIB_LIBS)
+$(NEWEST)/libwkim-internal.a: $(NEWEST_OBJ)
+	@rm -f $@
+	$(Q)$(AR) rcs --thin $@ $^
+$(NEWEST_TESTS): $(NEWEST)/%: $(B)/test/unit/store/%.o $(B)/libtestsupport.a $(NEWEST)/libwkim-internal.a
+	$(Q)$(NEWEST_LINK) -lcmocka $(LIB_LIBS)
+-include $(USES_ROCKSDB:%.o=$(NEWEST)/%.d)
+
+newest-rocksdb: test-deps ## the server links with conda-forge's newest RocksDB, and shares data with the usual build
+	$(call conda_environment,rocksdb-env,rocksdb)
+	+@$(PORTS_MAKE) -s server $(NEWEST)/wkim-server $(NEWEST_TESTS)
+	@echo "testing with $$(basename $$(realpath $(NEWEST_ENV)/lib/librocksdb.so))"
+	@WKIM_SERVER=$(abspath $(NEWEST)/wkim-server) $(call PORTS_TEST,OtherRocksDB) --programs $(NEWEST_TESTS)
 
 # conda-forge has no cjose, so Debian's is added.
 CONDA_ENV := $(abspath build/conda-env)

@@ -12,7 +12,7 @@ RUN mirror=${APT_MIRROR%/} && if [ -n "$mirror" ]; then \
     fi
 
 FROM base AS build
-RUN apt-get update --error-on=any && apt-get install -y --no-install-recommends make libzookeeper-mt-dev
+RUN apt-get update --error-on=any && apt-get install -y --no-install-recommends make
 COPY . /src
 # A checkout that is older than its .gitattributes can still have CRLF.
 RUN grep -rIlZ "$(printf '\r')$" /src | xargs -0r sed -i 's/\r$//'

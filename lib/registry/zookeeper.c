@@ -13,9 +13,16 @@
 #define SERVERS_KEY "cluster.discovery.zookeeper.servers"
 #define PATH_KEY "cluster.discovery.zookeeper.path"
 
-#if __has_include(<zookeeper/zookeeper.h>)
-#define THREADED /* declares the synchronous calls */
-#include <zookeeper/zookeeper.h>
+/* What we use of the client's interface, which its soname fixes.  It is declared here, so that
+ * every build has this provider, whatever is installed on the build machine. */
+#define CLIENT_SONAME "libzookeeper_mt.so.2"
+enum { ZOK = 0, ZNONODE = -101, ZNODEEXISTS = -110 };
+typedef struct zhandle zhandle_t;
+struct ACL_vector;
+struct String_vector {
+    int32_t count;
+    char **data;
+};
 
 #define CLIENT_SYMBOLS(X)                                                                          \
     X(zookeeper_init2)                                                                             \
@@ -33,9 +40,24 @@ struct zookeeper {
     _Atomic bool notified;
     char path[WK_RECORD_DIRECTORY_BYTES];
     struct wk_registration written; /* in this session */
-#define X(name) __typeof__(name) *(name);
-    CLIENT_SYMBOLS(X)
-#undef X
+
+    /* These are the addresses of CLIENT_SYMBOLS. */
+    zhandle_t *(*zookeeper_init2)(const char *servers,
+                                  void (*notify)(zhandle_t *, int, int, const char *, void *),
+                                  int timeout_ms, const void *earlier_session, void *user,
+                                  int flags, void (*log)(const char *));
+    int (*zookeeper_close)(zhandle_t *session);
+    int (*zoo_state)(zhandle_t *session);
+    int (*zoo_create)(zhandle_t *session, const char *path, const char *value, int value_bytes,
+                      const struct ACL_vector *acl, int mode, char *created, int created_bytes);
+    int (*zoo_set)(zhandle_t *session, const char *path, const char *value, int value_bytes,
+                   int version);
+    int (*zoo_get_children)(zhandle_t *session, const char *path, int watch,
+                            struct String_vector *names);
+    const char *(*zerror)(int code);
+    int (*deallocate_String_vector)(struct String_vector *names);
+    const struct ACL_vector *ZOO_OPEN_ACL_UNSAFE;
+    const int *ZOO_EPHEMERAL, *ZOO_CONNECTED_STATE;
 };
 
 /* Runs on the client's thread, for session and watch events. */
@@ -198,7 +220,7 @@ static int zookeeper_load(void *state, struct wk_registry_host *host)
 {
     struct zookeeper *z = state;
     /* Never unloaded: the client registers thread-local destructors. */
-    void *client = dlopen("libzookeeper_mt.so.2", RTLD_NOW | RTLD_LOCAL);
+    void *client = dlopen(CLIENT_SONAME, RTLD_NOW | RTLD_LOCAL);
     bool loaded = client != NULL;
 
 #define X(name) loaded = loaded && (z->name = dlsym(client, #name));
@@ -222,24 +244,3 @@ const struct wk_registry_driver wk_registry_zookeeper = {
     .wait = zookeeper_wait,
     .close = zookeeper_disconnect,
 };
-
-#else
-
-static int zookeeper_refuse(void *state, struct wk_registry_host *host)
-{
-    (void)state;
-    (void)host;
-    return wk_refuse(WKIM_ECONFIG,
-                     "%s: this build has no ZooKeeper support; install "
-                     "libzookeeper-mt-dev and build again",
-                     SERVERS_KEY);
-}
-
-const struct wk_registry_driver wk_registry_zookeeper = {
-    .name = "zookeeper",
-    .key = SERVERS_KEY,
-    .state_bytes = 1,
-    .init = zookeeper_refuse,
-};
-
-#endif

@@ -57,7 +57,7 @@ class Commands(srv.Running, unittest.TestCase):
 
     def test_data_moves_in_and_out_and_no_outside_service_is_called(self):
         node, data = self.node(), "42 messages in 9 logs"
-        self.command(node, "check-config", "--set", "cluster.discovery.zookeeper.servers=")  # not every build has it
+        self.command(node, "check-config", "--set", "cluster.discovery.zookeeper.servers=")  # its client may be missing
         self.assertIn(data, self.command(node, "import", "--from-v2", "old/single", "--dry-run"))
         self.assertIn(data, self.command(node, "import", "--from-v2", "old/single"))
         self.assertIn("nothing is lost", self.command(node, "check-data"))

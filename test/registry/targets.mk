@@ -12,13 +12,9 @@ etcd-program:
 registry-etcd: etcd-program
 registry-kubernetes: etcd-program kubernetes-tools
 registry-zookeeper:
-	$(call install_deps,libzookeeper-java libzookeeper-mt-dev $(if $(shell command -v java),,default-jre-headless))
+	$(call install_deps,libzookeeper-java libzookeeper-mt2 $(if $(shell command -v java),,default-jre-headless))
 
 registry: deps $(PROVIDERS:%=registry-%) ## discovery through real registries (PROVIDERS="etcd zookeeper kubernetes")
 	$(call install_deps,$(DEPS_TEST))
 	@$(MAKE) -j$(JOBS) --no-print-directory server
 	@sh test/suites.sh $(foreach p,$(PROVIDERS),"sh test/network.sh python3 test/registry/test_$(p).py -v")
-
-# Compiles the provider again after ZooKeeper's header has been installed. The direct mode of ccache would miss that.
-$(B)/lib/registry/zookeeper.o: export CCACHE_NODIRECT = 1
-$(B)/lib/registry/zookeeper.o: $(wildcard /usr/include/zookeeper)

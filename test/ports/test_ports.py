@@ -132,7 +132,7 @@ class Wheel(Case):
         old = BUILD / "old-glibc"
         shutil.copytree(old / "x86_64-conda-linux-gnu/sysroot/lib64", self.dir / "lib64", symlinks=True,
                         ignore=shutil.ignore_patterns("*.a", "locale", "gconv"))
-        for name in "libstdc++.so.6", "libgcc_s.so.1", "libz.so.1":
+        for name in "libgcc_s.so.1", "libz.so.1":
             shutil.copy(old / "lib" / name, self.dir / "lib64")
         (self.dir / "tmp").mkdir()
         shutil.copy(wheel, self.dir)
@@ -146,6 +146,11 @@ class Wheel(Case):
         node.stop()
         embed = "import wkim.sync\nwith wkim.sync.Node('/data') as n: print(n.send('ben', 'hi', from_uid='ann').message_seq)"
         self.assertEqual(run(*python, "-c", embed), "1\n")
+        # Other packages of a program load the system's libstdc++, and some make it global.
+        shutil.copy(old / "lib/libstdc++.so.6", self.dir / "lib64")
+        for seq, mode in enumerate(("RTLD_LOCAL", "RTLD_GLOBAL"), 2):
+            load = f"import ctypes; ctypes.CDLL('/lib64/libstdc++.so.6', ctypes.{mode})\n"
+            self.assertEqual(run(*python, "-c", load + embed), f"{seq}\n")
 
 
 class Arm64(Case):

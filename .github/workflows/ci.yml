@@ -39,19 +39,19 @@ jobs:
       KEEP_GOING: "1"
     steps:
       # The previous release is built from the history, and make lint compares with an earlier one.
-      - uses: actions/checkout@v4
+      - uses: actions/checkout@v7
         with:
           fetch-depth: 0
           persist-credentials: false
       - name: Let root use the runner's checkout
         run: git config --system --add safe.directory '*'
-      - uses: actions/setup-go@v5
+      - uses: actions/setup-go@v7
         with:
           go-version: "1.27"
           cache: false
       - name: Put Go on the root file system, which the tests of the manual copy
         run: cp -aL "$(go env GOROOT)" /usr/local/go && echo /usr/local/go/bin >>"$GITHUB_PATH"
-      - uses: mamba-org/setup-micromamba@v2
+      - uses: mamba-org/setup-micromamba@v3
         with:
           micromamba-binary-path: /usr/local/bin/micromamba
           init-shell: none

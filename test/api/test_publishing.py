@@ -1,7 +1,8 @@
 """Every rule holds for every way to publish, in every kind of channel, through every entry.
 
 publishing.py has the table.  A cell is checked twice: by the answer that the user gets, and by what another user
-receives or can read afterwards.  The entry `library` is the Python binding on a remote node, so it needs `make all`.
+receives or can read afterwards.  The entry `library` is the Python binding on a remote node, so it needs `make all`
+and Python 3.15.  make check also runs on an older Python, so the classes that it runs (see run.py) must not call binding().
 """
 import base64
 import fnmatch
@@ -435,9 +436,7 @@ class Strangers(Servers):
         srv.eventually(lambda: self.assertEqual(self.named(["member", "stranger"]), ["member"]))
 
 
-class Rooms(Servers):
-    """What a table of single attempts cannot show."""
-
+class InRoom(Servers):
     def open(self, options: dict[str, Any], slow_mode: int = 0, admin: bool = False) -> None:
         self.start(options)
         self.s = Scene(self.server, "room", admin=admin)
@@ -460,6 +459,10 @@ class Rooms(Servers):
 
     def say(self, payload: str, **more: Any) -> int:
         return int(self.s.connect(self.s.caller)[0].say(*self.s.channel.values(), payload, **more)["reasonCode"])
+
+
+class Rooms(InRoom):
+    """What a table of single attempts cannot show."""
 
     def test_an_edit_takes_the_turn_and_its_repeat_is_free(self) -> None:
         self.open({}, slow_mode=3600)
@@ -511,14 +514,7 @@ class Rooms(Servers):
 
     def test_text_that_alone_exceeds_the_copy_budget_is_refused_for_good(self) -> None:
         self.open({"limits": {"roomCopiesPerSecond": 1}})
-        wkim, long, own = binding(), "x" * 20000, self.message("own")
-        self.assertEqual(self.say(long), 11)
-        with wkim.sync.RemoteNode(self.server.base, token="manager") as node:
-            for call in (lambda: node.send(payload=long, **self.s.channel, from_uid=self.s.user, enforce=True),
-                         lambda: node.updates(**self.s.channel, login_uid=self.s.user).edit(int(own), long)):
-                with self.assertRaisesRegex(wkim.Refused, "too long for limits.roomCopiesPerSecond") as refused:
-                    call()
-                self.assertEqual(refused.exception.outcome(), wkim.Outcome.REFUSED)
+        self.assertEqual(self.say("x" * 20000), 11)
 
     def test_viewers_get_no_red_dot(self) -> None:
         self.open({})
@@ -536,6 +532,18 @@ class Rooms(Servers):
         self.assertEqual([self.post("/message/reaction", message_id=message, emoji=emoji, on=on)
                           for emoji, on in (("👍", True), ("👍", False), ("casino", True))], [200, 200, 403])
         self.assertEqual(asked[1:], [("____reaction", {"type": 1, "content": text}) for text in ("👍", "casino")])
+
+
+class RoomsByLibrary(InRoom):
+    def test_text_that_alone_exceeds_the_copy_budget_is_refused_for_good(self) -> None:
+        self.open({"limits": {"roomCopiesPerSecond": 1}})
+        wkim, long, own = binding(), "x" * 20000, self.message("own")
+        with wkim.sync.RemoteNode(self.server.base, token="manager") as node:
+            for call in (lambda: node.send(payload=long, **self.s.channel, from_uid=self.s.user, enforce=True),
+                         lambda: node.updates(**self.s.channel, login_uid=self.s.user).edit(int(own), long)):
+                with self.assertRaisesRegex(wkim.Refused, "too long for limits.roomCopiesPerSecond") as refused:
+                    call()
+                self.assertEqual(refused.exception.outcome(), wkim.Outcome.REFUSED)
 
 
 if __name__ == "__main__":

@@ -1,6 +1,5 @@
 """Every exported function is used by each binding, or excused in bindings/<language>/unbound.txt.
 Every HTTP route has a call, or a reason in routes.txt."""
-import ast
 import fnmatch
 import pathlib
 import re
@@ -8,6 +7,8 @@ import sys
 
 ROOT = pathlib.Path(__file__).resolve().parents[2]
 COMMENT_OR_LITERAL = re.compile(r"""//[^\n]*|/\*.*?\*/|"(?:\\.|[^"\\\n])*"|'(?:\\.|[^'\\\n])'|`[^`]*`""", re.S)
+# A comment, a string or a name. The module ast would not do: make check may run on an older Python than the package needs.
+PYTHON_TOKEN = re.compile(r"""#[^\n]*|"{3}.*?"{3}|'{3}.*?'{3}|"(?:\\.|[^"\\\n])*"|'(?:\\.|[^'\\\n])*'|\w+""", re.S)
 
 
 def code(path):
@@ -42,9 +43,7 @@ def used_by_cpp(folder, header="wkim.hpp", seen=None):
 def used_by_python(folder):
     """What the package refers to outside _abi.py, which generate.py writes and which declares everything."""
     sources = [path for path in folder.glob("wkim/**/*.py") if path.name != "_abi.py"]
-    fields = {ast.Attribute: "attr", ast.Name: "id", ast.Constant: "value"}
-    nodes = (node for path in sources for node in ast.walk(ast.parse(path.read_text())))
-    return {getattr(node, fields[type(node)]) for node in nodes if type(node) in fields}
+    return {token.strip("\"'") for path in sources for token in PYTHON_TOKEN.findall(path.read_text())}
 
 
 def problems(exported, used, exceptions):

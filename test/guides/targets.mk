@@ -20,17 +20,21 @@ reference-docs: config-docs server ## regenerate the pages in docs/reference
 	@python3 docs/reference/clients.py --write
 	@python3 docs/reference/routes.py --write
 
-DEPS_DOCS := doxygen python3-sphinx
+DEPS_DOCS := doxygen python3-venv
 docs: reference-docs api-docs ## generate the pages in docs/reference, and the API reference for C and Python (build/docs)
 
-# Sphinx imports the package, which loads the library.
+SPHINX := build/sphinx
+# Sphinx imports the package, which needs Python 3.15 and loads the library.
 .PHONY: api-docs
 api-docs: deps
 	$(call install_deps,$(DEPS_DOCS))
+	@cmp -s docs/reference/requirements.txt $(SPHINX)/requirements.txt || { python3 -m venv --clear $(SPHINX) && \
+	  $(SPHINX)/bin/pip install --quiet --disable-pip-version-check -r docs/reference/requirements.txt && \
+	  cp docs/reference/requirements.txt $(SPHINX)/; }
 	@$(MAKE) -s -j$(JOBS) --no-print-directory $(B)/libwkim.so server
 	@rm -rf $(B)/docs && sh bindings/python/stage.sh $(B) $(abspath $(B))/docs-input/wkim
 	@VERSION=$(VERSION) OUT=$(B)/docs STRICT=$(if $(FATAL),FAIL_ON_WARNINGS,NO) doxygen docs/reference/Doxyfile
-	@PYTHONPATH=$(B)/docs-input sphinx-build -qE -d $(B)/docs-input/trees -D release=$(VERSION) docs/reference $(B)/docs/python
+	@PYTHONPATH=$(B)/docs-input $(SPHINX)/bin/sphinx-build -qE -d $(B)/docs-input/trees -D release=$(VERSION) docs/reference $(B)/docs/python
 	@ls $(B)/docs/*/index.html
 
 docs-test: api-docs ## the API reference has every public function and method

@@ -25,8 +25,6 @@ WITH_FILES = {"wkim_backup", "wkim_import_counts"}
 DEFAULTS = {"int": "0", "str": '""', "bytes": 'b""'}
 
 HEAD = '''"""The C interface of libwkim, made from its headers by generate.py."""
-from __future__ import annotations
-
 import ctypes
 import enum
 from ctypes import (Structure, c_char, c_char_p, c_int, c_int32, c_int64, c_size_t, c_uint8,

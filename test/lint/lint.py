@@ -6,6 +6,7 @@ import subprocess
 import sys
 import tempfile
 import time
+import tomllib
 from pathlib import Path
 
 from clang_tidy import CXX, clang_tidy
@@ -39,11 +40,19 @@ def ruff(paths):
               "--config", HERE / "ruff.toml", *paths)
 
 
+def python_version(path):
+    """The version that ruff.toml holds the file to, such as "3.11"."""
+    config = tomllib.loads((HERE / "ruff.toml").read_text())
+    listed = (target for pattern, target in config["per-file-target-version"].items() if path.full_match(pattern))
+    return next(listed, config["target-version"]).replace("py3", "3.")
+
+
 def mypy(paths):
     # One run per folder, since scripts in different folders may have the same module name.
     for _, group in grouped(paths, lambda path: path.parent):
         yield run("env", "MYPYPATH=bindings/python", python_tool("mypy"), "--config-file", HERE / "mypy.ini",
-                  "--cache-dir=build/lint/mypy", "--scripts-are-modules", *group)
+                  f"--python-version={python_version(group[0])}", "--cache-dir=build/lint/mypy", "--scripts-are-modules",
+                  *group)
 
 
 def go_vet(paths):

@@ -81,6 +81,15 @@ class Lint(unittest.TestCase):
         header("c", "extern B *b;\n")
         self.assertRegex(self.lint(1), "c.hpp:3:.*unknown type name 'B'")
 
+    def test_each_folder_is_held_to_its_version_of_python(self):
+        for folder in "server/tools", "bindings/python/wkim":
+            self.write(f"{folder}/syntax.py", "type Count = int\n")
+            self.write(f"{folder}/library.py", "import itertools\n\nprint(itertools.batched([1], 1))\n")
+        self.lint(0, "bindings")
+        output = self.lint(1, "server/tools/syntax.py")
+        self.assertIn("FAILED ruff", output)
+        self.assertRegex(self.lint(1, "server/tools/library.py"), "library.py:3:.*attr-defined")
+
     def test_tests_are_not_type_checked(self):
         self.write("test/typed.py", WRONG_PYTHON_TYPE)
         self.write("console/tsconfig.json", TSCONFIG)

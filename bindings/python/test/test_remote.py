@@ -1,4 +1,5 @@
 """The remote node: the application tests again, and faults between it and its servers."""
+import annotationlib
 import asyncio
 import concurrent.futures
 import contextlib
@@ -120,8 +121,9 @@ def outcome(method, samples):
     def sample(annotation):
         return next((value for word, value in samples.items() if word in annotation), 1)
 
+    parameters = inspect.signature(method, annotation_format=annotationlib.Format.STRING).parameters
     try:
-        result = method(**{name: sample(p.annotation) for name, p in inspect.signature(method).parameters.items()
+        result = method(**{name: sample(p.annotation) for name, p in parameters.items()
                            if name == "login_uid" or p.default is p.empty and p.kind != p.VAR_KEYWORD})
         return type(list(result) if inspect.isgenerator(result) else result).__name__
     except wkim.Error as error:

@@ -1,6 +1,4 @@
 """Admission: what handlers may answer, and how the answer reaches the library."""
-from __future__ import annotations
-
 import ctypes
 import math
 import time

@@ -1,11 +1,9 @@
 """Calls and events for asyncio: the loop watches the descriptors of the queues."""
-from __future__ import annotations
-
 import asyncio
 import contextlib
 import functools
 import inspect
-from typing import Any, AsyncIterator, Awaitable, Callable, Mapping, Optional, Sequence, TypeVar, Union
+from typing import Any, AsyncIterator, Awaitable, Callable, Mapping, Optional, Sequence, Union
 
 from . import _closing, _native
 from ._abi import Err, Offer, Sent
@@ -15,9 +13,8 @@ from ._hooks import Hooks, Request
 from ._library import LIB, Error, call, check
 from ._native import Backlog, Event, Native, Queue, Value
 
-T = TypeVar("T")
-Handler = Callable[[Offer], Union[Awaitable[Verdict], Verdict]]
-Hook = Callable[[T], Optional[Awaitable[object]]]
+type Handler = Callable[[Offer], Awaitable[Verdict] | Verdict]
+type Hook[T] = Callable[[T], Awaitable[object] | None]
 # Answers or events in a row before other tasks get their turn.
 TURN = 256
 Lock, sleep, current = asyncio.Lock, asyncio.sleep, asyncio.current_task
@@ -38,7 +35,7 @@ async def repeating(function: Callable[[], Awaitable[None]], seconds: float) -> 
         task.cancel()
 
 
-async def uninterrupted(work: Awaitable[T]) -> T:
+async def uninterrupted[T](work: Awaitable[T]) -> T:
     """Waits for work that must not be left half done.  A cancellation takes effect after it."""
     future, cancelled = asyncio.ensure_future(work), None
     while not future.done():
@@ -203,7 +200,7 @@ class Caller:
             raise _native.stopped()
         return self._native
 
-    async def _call(self, read: Callable[[int], T], function: Any, *arguments: Any) -> T:
+    async def _call[T](self, read: Callable[[int], T], function: Any, *arguments: Any) -> T:
         node, loop = self._running(), self.__own_loop()
         self._queue.tag = tag = self._queue.tag + 1
         with node:

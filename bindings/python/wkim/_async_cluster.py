@@ -1,10 +1,7 @@
 """Status and changes of the cluster."""
-from __future__ import annotations
-
 import ctypes
 import json
 from collections.abc import Sequence
-from typing import Optional
 
 from . import _abi
 from ._abi import ClusterChange, DiscoveryInfo, Err, RecoverFlags, SlotInfo, VerifyAction
@@ -46,16 +43,16 @@ class Cluster:
             node.call(LIB.wkim_node_slot, slot, ctypes.byref(out))
             return _abi.read_slot_info(ctypes.addressof(out))
 
-    async def _change(self, what: ClusterChange, node_id: Optional[int], slot: int = 0, to: int = 0) -> None:
+    async def _change(self, what: ClusterChange, node_id: int | None, slot: int = 0, to: int = 0) -> None:
         if node_id is None:  # a remote node refuses the change, and its status would block
             node_id = self.status().node if self._node._running().embedded else 0
         await self._node._call(_nothing, LIB.wkim_node_cluster_change, what, node_id, slot, to)
 
-    async def drain(self, node_id: Optional[int] = None) -> None:
+    async def drain(self, node_id: int | None = None) -> None:
         """Moves all replicas off a node, by default this one.  Its clients stay connected."""
         await self._change(ClusterChange.LEAVE, node_id)
 
-    async def cancel_drain(self, node_id: Optional[int] = None) -> None:
+    async def cancel_drain(self, node_id: int | None = None) -> None:
         await self._change(ClusterChange.STAY, node_id)
 
     async def remove(self, node_id: int) -> None:

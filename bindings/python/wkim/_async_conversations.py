@@ -1,8 +1,7 @@
 """The calls of Node for a user's conversations and stored commands."""
-from __future__ import annotations
-
 import ctypes
-from typing import Any, AsyncIterator, Optional, Sequence
+from collections.abc import AsyncIterator, Sequence
+from typing import Any
 
 from . import _abi
 from ._abi import ChannelName, ChannelType, ConversationSettings, Coverage, Message, Page, Unread, UnreadTotal
@@ -35,7 +34,7 @@ def _positions(channels: Sequence[ChannelPosition]) -> Any:
     return out
 
 
-def _change(uid: str, channel_id: str, channel_type: int, enforce: Optional[bool], **members: Any) -> Any:
+def _change(uid: str, channel_id: str, channel_type: int, enforce: bool | None, **members: Any) -> Any:
     return ctypes.byref(struct(_abi.ConversationChangeC, uid=put(uid), channel_id=put(channel_id),
                                channel_type=_kind(channel_type), enforce=_enforce(enforce), **members))
 
@@ -43,7 +42,7 @@ def _change(uid: str, channel_id: str, channel_type: int, enforce: Optional[bool
 class ConversationCalls(Caller):
     async def conversations(self, uid: str, *, only_unread: bool = False, recents: int = 1, version: int = 0,
                             known: Sequence[ChannelPosition] = (), exclude_types: Sequence[int] = (), page: int = 0,
-                            page_size: int = 100, enforce: Optional[bool] = None) -> list[Conversation]:
+                            page_size: int = 100, enforce: bool | None = None) -> list[Conversation]:
         """The chats of uid, newest first, each with up to `recents` messages.
 
         version and known leave out what a client already has.  Pages count from 1, and 0 means all."""
@@ -54,7 +53,7 @@ class ConversationCalls(Caller):
         return await self._call(_conversations, LIB.wkim_conversation_sync, ctypes.byref(request))
 
     async def conversations_get(self, uid: str, channels: Sequence[ChannelPosition], *,
-                                recents: int = 1, enforce: Optional[bool] = None) -> list[Conversation]:
+                                recents: int = 1, enforce: bool | None = None) -> list[Conversation]:
         """One conversation for each channel, in this order.  Unknown ones are empty."""
         if channels:
             request = struct(_abi.ConversationQueryC, uid=put(uid), channels=_positions(channels),
@@ -65,14 +64,14 @@ class ConversationCalls(Caller):
 
     async def conversation_changes(self, uid: str, *, cursor: str = "", coverage_ms: int = 0,
                                    limit: int = 100,
-                                   enforce: Optional[bool] = None) -> tuple[list[Conversation], Page, Coverage]:
+                                   enforce: bool | None = None) -> tuple[list[Conversation], Page, Coverage]:
         """One page of the conversations that changed since an earlier Coverage, deleted ones included."""
         request = struct(_abi.ConversationPageC, uid=put(uid), cursor=put(cursor), coverage_ms=coverage_ms, limit=limit,
                          enforce=_enforce(enforce))
         return await self._call(_changes, LIB.wkim_conversation_list, ctypes.byref(request))
 
     async def iter_conversations(self, uid: str, *, page_size: int = 100,
-                                 enforce: Optional[bool] = None) -> AsyncIterator[Conversation]:
+                                 enforce: bool | None = None) -> AsyncIterator[Conversation]:
         """All chats of uid, in an order that new messages do not change.  EAGAIN: one cannot be read now."""
         page = Page(cursor="", more=1)
         while page.more:
@@ -84,7 +83,7 @@ class ConversationCalls(Caller):
                     yield one
 
     async def conversations_retry(self, uid: str, channels: Sequence[ChannelPosition], *,
-                                  enforce: Optional[bool] = None) -> list[Conversation]:
+                                  enforce: bool | None = None) -> list[Conversation]:
         """Reads again what conversation_changes gave as UNRESOLVED."""
         if channels:
             request = struct(_abi.ConversationPageC, uid=put(uid), channels=_positions(channels),
@@ -103,14 +102,14 @@ class ConversationCalls(Caller):
         return await self._call(lambda r: _abi.read_unread(LIB.wkim_reply_unread(r)), LIB.wkim_conversation_unread,
                                 put(uid))
 
-    async def unread_total(self, uid: str, *, enforce: Optional[bool] = None) -> UnreadTotal:
+    async def unread_total(self, uid: str, *, enforce: bool | None = None) -> UnreadTotal:
         """The unread messages outside and inside muted conversations."""
         return await self._call(lambda r: _abi.read_unread_total(LIB.wkim_reply_unread_total(r)),
                                 LIB.wkim_conversation_unread_total, put(uid), _enforce(enforce))
 
     async def conversation_configure(self, uid: str, channel_id: str, *, channel_type: int = ChannelType.PERSON,
-                                     mute_until: Optional[int] = None, pinned: Optional[bool] = None,
-                                     extra: Optional[str] = None, enforce: Optional[bool] = None) -> None:
+                                     mute_until: int | None = None, pinned: bool | None = None,
+                                     extra: str | None = None, enforce: bool | None = None) -> None:
         """Changes the settings that are given.  mute_until is a Unix time in seconds, 0 (off) or MUTE_ALWAYS."""
         field = _abi.ConversationField
         given = {field.MUTE: mute_until, field.PIN: pinned, field.EXTRA: extra}
@@ -119,7 +118,7 @@ class ConversationCalls(Caller):
         await self._call(_nothing, LIB.wkim_conversation_configure, change)
 
     async def conversation_settings(self, uid: str, channels: Sequence[ChannelPosition], *,
-                                    enforce: Optional[bool] = None) -> list[ConversationSettings]:
+                                    enforce: bool | None = None) -> list[ConversationSettings]:
         """The settings of each channel, in this order."""
         request = struct(_abi.ConversationQueryC, uid=put(uid), channels=_positions(channels), n_channels=len(channels),
                          enforce=_enforce(enforce))
@@ -127,7 +126,7 @@ class ConversationCalls(Caller):
         return await self._call(read, LIB.wkim_conversation_sync, ctypes.byref(request)) if channels else []
 
     async def conversation_mentions(self, uid: str, channels: Sequence[ChannelPosition], *,
-                                    enforce: Optional[bool] = None) -> list[int]:
+                                    enforce: bool | None = None) -> list[int]:
         """For each channel, the message_seq of the first unread message that mentions the user, or 0."""
         request = struct(_abi.ConversationQueryC, uid=put(uid), channels=_positions(channels), n_channels=len(channels),
                          enforce=_enforce(enforce))
@@ -135,13 +134,13 @@ class ConversationCalls(Caller):
         return await self._call(read, LIB.wkim_conversation_sync, ctypes.byref(request)) if channels else []
 
     async def conversation_read(self, uid: str, channel_id: str, message_seq: int, *,
-                                channel_type: int = ChannelType.PERSON, enforce: Optional[bool] = None) -> None:
+                                channel_type: int = ChannelType.PERSON, enforce: bool | None = None) -> None:
         """Marks the messages up to message_seq as read, and advances the receipt where the channel has receipts."""
         await self._call(_nothing, LIB.wkim_conversation_read,
                          _change(uid, channel_id, channel_type, enforce, message_seq=message_seq))
 
     async def conversation_clear(self, uid: str, channel_id: str, message_seq: int, *,
-                                 channel_type: int = ChannelType.PERSON, enforce: Optional[bool] = None) -> None:
+                                 channel_type: int = ChannelType.PERSON, enforce: bool | None = None) -> None:
         """Hides the messages up to message_seq from uid.  The conversation stays listed."""
         await self._call(_nothing, LIB.wkim_conversation_clear,
                          _change(uid, channel_id, channel_type, enforce, message_seq=message_seq))

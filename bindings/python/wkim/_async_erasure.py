@@ -1,6 +1,4 @@
 """The calls of Node that erase users and scrub files."""
-from __future__ import annotations
-
 from . import _abi
 from ._aio import Caller
 from ._calls import _nothing

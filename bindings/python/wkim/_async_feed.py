@@ -1,6 +1,4 @@
 """The change feed."""
-from __future__ import annotations
-
 from typing import Any
 
 from ._aio import Caller

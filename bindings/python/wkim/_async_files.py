@@ -1,8 +1,7 @@
 """The calls of Node for attachments."""
-from __future__ import annotations
-
 import ctypes
-from typing import Any, Optional, Sequence, Union
+from collections.abc import Sequence
+from typing import Any
 
 from . import _abi
 from ._abi import ChannelType, Err, File, FileInfo, FileKind, Page
@@ -45,7 +44,7 @@ class FileCalls(Caller):
         return await self._call(_files, LIB.wkim_file_links_named, put(login_uid), put(channel_id), _kind(channel_type),
                                 _slices(file_ids, "file_ids"), len(file_ids), _slices(names, "names"), len(names))
 
-    async def file_list(self, channel_id: str, *, login_uid: Optional[str] = None, channel_type: int = ChannelType.PERSON,
+    async def file_list(self, channel_id: str, *, login_uid: str | None = None, channel_type: int = ChannelType.PERSON,
                         kind: int = FileKind.ANY, cursor: str = "", limit: int = 0) -> tuple[list[FileInfo], Page]:
         """The files of the messages that the user may see, the newest message first.  A limit of 0 means 50.
 
@@ -63,7 +62,7 @@ class FileCalls(Caller):
         """Ends a file, whatever carries it.  Its bytes go within seconds.  ENOTFOUND: the file has no record."""
         await self._call(_nothing, LIB.wkim_file_delete, put(file_id))
 
-    async def file_store(self, channel_id: str, data: Union[bytes, bytearray, memoryview], content_type: str, *,
+    async def file_store(self, channel_id: str, data: bytes | bytearray | memoryview, content_type: str, *,
                          login_uid: str, channel_type: int = ChannelType.PERSON, for_message: bool = False) -> str:
         """Stores a new file in files.dir, under the rules of file_upload.  Returns its id once it is synced to the disk."""
         content = data if isinstance(data, bytes) else bytes(memoryview(data))
@@ -73,8 +72,8 @@ class FileCalls(Caller):
                                 content, file_id)
         return file_id.value.decode()
 
-    async def file_read(self, channel_id: str, file_id: str, *, login_uid: Optional[str] = None,
-                        channel_type: int = ChannelType.PERSON, offset: int = 0, size: Optional[int] = None) -> bytes:
+    async def file_read(self, channel_id: str, file_id: str, *, login_uid: str | None = None,
+                        channel_type: int = ChannelType.PERSON, offset: int = 0, size: int | None = None) -> bytes:
         """Reads a file of files.dir from `offset` on: all the rest, or at most `size` bytes.
 
         Raises Refused where file_links would.  Without login_uid it reads any file of the channel, or with an empty

@@ -1,11 +1,10 @@
 """The calls of Node for sending, streaming, finding and expiring messages."""
-from __future__ import annotations
-
 import contextlib
 import ctypes
 import json
 import uuid
-from typing import Any, AsyncIterator, Optional, Sequence
+from collections.abc import AsyncIterator, Sequence
+from typing import Any
 
 from . import _abi
 from ._abi import Action, ChannelType, Deleted, Err, Flag, History, Message, Sent, Setting, View
@@ -23,7 +22,7 @@ from ._views import ViewPage, read_view
 
 
 def _selection(channel_id: str, channel_type: int, login_uid: str, seqs: Sequence[int], ids: Sequence[int],
-               client_msg_nos: Sequence[str], enforce: Optional[bool] = None) -> Any:
+               client_msg_nos: Sequence[str], enforce: bool | None = None) -> Any:
     return ctypes.byref(struct(
         _abi.MessageFindC, login_uid=put(login_uid), channel_id=put(channel_id), channel_type=_kind(channel_type),
         seqs=_numbers("message_seq", ctypes.c_uint64, seqs), n_seqs=len(seqs),
@@ -90,9 +89,9 @@ class MessageCalls(Caller):
             await writer._end("stream.close")
 
     async def event_put(self, channel_id: str, client_msg_no: str, event_type: str,
-                        payload: Optional[dict[str, Any]] = None, *, from_uid: str = "",
+                        payload: dict[str, Any] | None = None, *, from_uid: str = "",
                         channel_type: int = ChannelType.PERSON, event_id: str = "", event_key: str = "main",
-                        visibility: str = "", occurred_ms: int = 0, login_uid: Optional[str] = None) -> EventState:
+                        visibility: str = "", occurred_ms: int = 0, login_uid: str | None = None) -> EventState:
         """Adds an event to the lane event_key of a message.  A person chat needs from_uid.
         Give an event_id if you may repeat the call.  With login_uid, the event is checked as one from that user's
         client, and channel_id is that user's name for the channel."""
@@ -106,7 +105,7 @@ class MessageCalls(Caller):
     async def message_events(self, channel_id: str, client_msg_no: str, *, from_uid: str = "",
                              channel_type: int = ChannelType.PERSON, event_key: str = "", after_seq: int = 0,
                              include_private: bool = False, login_uid: str = "",
-                             enforce: Optional[bool] = None) -> list[MessageEvent]:
+                             enforce: bool | None = None) -> list[MessageEvent]:
         """The newest state of each lane of a message, or of the lane event_key."""
         found: list[MessageEvent] = []
         while True:
@@ -123,7 +122,7 @@ class MessageCalls(Caller):
     async def history_view(self, channel_id: str, view: int = View.MAIN, *, root_seq: int = 0, login_uid: str = "",
                            channel_type: int = ChannelType.PERSON, start_seq: int = 0, end_seq: int = 0,
                            limit: int = 100, forward: bool = False, reactions: bool = False,
-                           enforce: Optional[bool] = None) -> ViewPage:
+                           enforce: bool | None = None) -> ViewPage:
         """One page of the main view, of the thread of root_seq, or of the pinned messages; the range is as in `history`.
 
         To reply in a thread, send with topic=f"re:{root.message_seq}"."""
@@ -137,7 +136,7 @@ class MessageCalls(Caller):
 
     async def find(self, channel_id: str, *, login_uid: str = "", channel_type: int = ChannelType.PERSON,
                    seqs: Sequence[int] = (), ids: Sequence[int] = (),
-                   client_msg_nos: Sequence[str] = (), enforce: Optional[bool] = None) -> list[Message]:
+                   client_msg_nos: Sequence[str] = (), enforce: bool | None = None) -> list[Message]:
         """Messages of one channel in the order asked for.  Missing ones are left out."""
         return await self._call(_messages, LIB.wkim_message_get,
                                 _selection(channel_id, channel_type, login_uid, seqs, ids, client_msg_nos, enforce))
@@ -153,7 +152,7 @@ class MessageCalls(Caller):
         await self._call(_nothing, LIB.wkim_token_check, put(uid), put(token), device_flag)
 
     async def trace(self, *, message_id: int = 0, client_msg_no: str = "", channel_id: str = "", login_uid: str = "",
-                    channel_type: int = ChannelType.PERSON, enforce: Optional[bool] = None) -> Trace:
+                    channel_type: int = ChannelType.PERSON, enforce: bool | None = None) -> Trace:
         """What became of a message, or ENOTFOUND.  Without channel_id only recent messages are found."""
         selection = _selection(channel_id, channel_type, login_uid, (), [message_id] if message_id else [],
                                [client_msg_no] if client_msg_no else [], enforce)
@@ -166,7 +165,7 @@ class MessageCalls(Caller):
             _abi.PinC, channel_id=put(channel_id), channel_type=_kind(channel_type), message_id=message_id, on=int(on))))
 
     async def history_delete(self, channel_id: str, through_seq: int, *, login_uid: str = "",
-                             channel_type: int = ChannelType.PERSON, enforce: Optional[bool] = None) -> Deleted:
+                             channel_type: int = ChannelType.PERSON, enforce: bool | None = None) -> Deleted:
         """Deletes all messages up to and including through_seq, for everybody.  No user may do that, or set limits:
         name a direct chat "a@b", or give enforce=False."""
         return await self._call(lambda r: _abi.read_deleted(LIB.wkim_reply_deleted(r)), LIB.wkim_history_delete,
@@ -174,13 +173,13 @@ class MessageCalls(Caller):
 
     async def retention_set(self, channel_id: str, *, login_uid: str = "", channel_type: int = ChannelType.PERSON,
                             max_age_s: int = 0, max_messages: int = 0, max_bytes: int = 0,
-                            enforce: Optional[bool] = None) -> None:
+                            enforce: bool | None = None) -> None:
         """Limits the history of one channel.  0 means the node's retention.* key, and UNLIMITED no limit."""
         limits = struct(_abi.LimitsC, max_age_s=max_age_s, max_messages=max_messages, max_bytes=max_bytes)
         await self._call(_nothing, LIB.wkim_limits_set, *_chat(login_uid, channel_id, channel_type, enforce),
                          ctypes.byref(limits))
 
     async def retention_get(self, channel_id: str, *, login_uid: str = "",
-                            channel_type: int = ChannelType.PERSON, enforce: Optional[bool] = None) -> History:
+                            channel_type: int = ChannelType.PERSON, enforce: bool | None = None) -> History:
         return await self._call(lambda r: _abi.read_history(LIB.wkim_reply_history(r)), LIB.wkim_limits_get,
                                 *_chat(login_uid, channel_id, channel_type, enforce))

@@ -1,8 +1,7 @@
 """Node.people: profiles, blocking, presence and reports."""
-from __future__ import annotations
-
 import ctypes
-from typing import Any, AsyncIterator, Optional, Sequence, Union
+from collections.abc import AsyncIterator, Sequence
+from typing import Any
 
 from . import _abi
 from ._abi import ChannelType, File, ProfileField, Slice
@@ -27,12 +26,12 @@ class People:
     def __init__(self, node: Caller) -> None:
         self._node = node
 
-    async def set_profile(self, of: str, *, name: Optional[str] = None, avatar: Optional[str] = None,
-                          extra: Optional[str] = None, name_locked: Optional[bool] = None,
-                          known_only: Optional[bool] = None, channel_type: int = ChannelType.PERSON,
-                          login_uid: Optional[str] = None) -> None:
+    async def set_profile(self, of: str, *, name: str | None = None, avatar: str | None = None,
+                          extra: str | None = None, name_locked: bool | None = None,
+                          known_only: bool | None = None, channel_type: int = ChannelType.PERSON,
+                          login_uid: str | None = None) -> None:
         """Changes the given fields of a user, or with channel_type of a channel.  known_only refuses strangers."""
-        fields: dict[str, Union[str, bool, None]] = {
+        fields: dict[str, str | bool | None] = {
             "name": name, "avatar": avatar, "extra": extra, "name_locked": name_locked, "known_only": known_only}
         given = {key: put(value) if isinstance(value, str) else value for key, value in fields.items()
                  if value is not None}
@@ -41,7 +40,7 @@ class People:
                                sum(ProfileField[key.upper()] for key in given))
 
     async def profiles(self, ids: Sequence[str], *, channel_type: int = ChannelType.PERSON,
-                       login_uid: Optional[str] = None) -> list[Profile]:
+                       login_uid: str | None = None) -> list[Profile]:
         """One for each uid or channel id, in this order."""
         rows = [_profile(of, channel_type) for of in _slices(ids, "ids").kept]
         return await self._node._call(_each(LIB.wkim_reply_profile, read_profile), LIB.wkim_profiles_get,

@@ -1,6 +1,4 @@
 """Node.push: the devices that are registered for push notifications."""
-from __future__ import annotations
-
 import ctypes
 
 from . import _abi

@@ -1,7 +1,5 @@
 """The application's own records."""
-from __future__ import annotations
-
-from typing import AsyncIterator, Optional, Union
+from collections.abc import AsyncIterator
 
 from . import _abi
 from ._abi import Err, Page, Record, Slice
@@ -9,7 +7,7 @@ from ._aio import Caller
 from ._calls import _each, _nothing, _page
 from ._library import LIB, Error, put, put_bytes
 
-Data = Union[str, bytes]
+type Data = str | bytes
 _records = _each(LIB.wkim_reply_record, _abi.read_record)
 
 
@@ -28,7 +26,7 @@ class Store:
     def __init__(self, node: Caller) -> None:
         self._node = node
 
-    async def get(self, partition: Data, key: Data) -> Optional[Record]:
+    async def get(self, partition: Data, key: Data) -> Record | None:
         try:
             return (await self._node._call(_records, LIB.wkim_store_get, _data(partition), _data(key)))[0]
         except Error as error:

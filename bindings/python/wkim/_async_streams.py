@@ -4,15 +4,13 @@ A node that dies can lose the last second of deltas.  The writer therefore keeps
 says what it expects to find (append_only in wkim/event.h).  After a loss it posts its text again.  If somebody else
 writes to the lane too, the writer no longer knows the whole text, and from then on only appends.
 """
-from __future__ import annotations
-
 import contextlib
 import ctypes
 import random
 import time
 import uuid
 import zlib
-from typing import Any, Optional
+from typing import Any
 
 from . import _abi
 from ._abi import Err, Reason, Sent
@@ -167,7 +165,7 @@ class StreamWriter:
                         raise
             await self.__post(event_type, None)
 
-    async def __post(self, event_type: str, payload: Optional[dict[str, Any]], checked: bool = False,
+    async def __post(self, event_type: str, payload: dict[str, Any] | None, checked: bool = False,
                      offset: int = 0) -> EventState:
         body = b"" if payload is None else encode(payload)
         # A delta that the program repeats after a failure has the same id, and so is added once.

@@ -1,7 +1,5 @@
 """The calls of Node that import and export its data while it does not run."""
-from __future__ import annotations
-
-from typing import Any, Optional
+from typing import Any
 
 from ._abi import Err, ImportChanges, ImportCounts
 from ._aio import Caller, uninterrupted
@@ -16,14 +14,14 @@ class TransferCalls(Caller):
     def _require_own_data(self, what: str) -> None:
         """A remote node raises."""
 
-    def __transfer(self, on_progress: Optional[OnProgress], on_left_out: Optional[OnLeftOut]) -> Transfer:
+    def __transfer(self, on_progress: OnProgress | None, on_left_out: OnLeftOut | None) -> Transfer:
         self._require_own_data("import or export")
         if self._native is not None:
             raise Error(Err.EBUSY, "the node runs: import and export before or after its `with`")
         return Transfer(self._values, self._complete_c_config, on_progress, on_left_out)
 
     async def import_bundle(self, folders: Folders, *, merge: bool = False, skip_seq: int = 0, dry_run: bool = False,
-                            on_progress: Optional[OnProgress] = None, on_left_out: Optional[OnLeftOut] = None) -> ImportCounts:
+                            on_progress: OnProgress | None = None, on_left_out: OnLeftOut | None = None) -> ImportCounts:
         """Stores one bundle, or several in their order, in this node.  It must not run, and must be alone in its cluster.
 
         Without merge, it must have no data yet (EEXIST).  Every channel continues skip_seq sequence numbers later.  A dry run
@@ -36,9 +34,9 @@ class TransferCalls(Caller):
         counts: ImportCounts = await uninterrupted(self._aside(transfer.read, LIB.wkim_import_bundle, dry_run, members))
         return counts
 
-    async def import_continue(self, folder: Path, *, dry_run: bool = False, on_progress: Optional[OnProgress] = None,
-                              on_left_out: Optional[OnLeftOut] = None, allow_emptying: bool = False,
-                              on_missing: Optional[OnMissing] = None) -> ImportChanges:
+    async def import_continue(self, folder: Path, *, dry_run: bool = False, on_progress: OnProgress | None = None,
+                              on_left_out: OnLeftOut | None = None, allow_emptying: bool = False,
+                              on_missing: OnMissing | None = None) -> ImportChanges:
         """As import_bundle, for a bundle from wkim-convert with a newer export of chats that were imported before.
 
         Each chat gets the export's messages, members and reactions.  It loses those that the export lacks, but only where the export
@@ -54,8 +52,8 @@ class TransferCalls(Caller):
         return changes
 
     async def import_v2(self, folders: Folders, *, merge: bool = False, skip_seq: int = 0, dry_run: bool = False,
-                        lossy: bool = False, follow: bool = False, on_progress: Optional[OnProgress] = None,
-                        on_left_out: Optional[OnLeftOut] = None) -> ImportCounts:
+                        lossy: bool = False, follow: bool = False, on_progress: OnProgress | None = None,
+                        on_left_out: OnLeftOut | None = None) -> ImportCounts:
         """As import_bundle, for the data folders of WuKongIM 2, one for each node of the old cluster.
 
         With lossy, signs of missing data are reported and are no error.  With follow, the old server may still run: its messages are
@@ -65,8 +63,8 @@ class TransferCalls(Caller):
         counts: ImportCounts = await uninterrupted(self._aside(transfer.read, LIB.wkim_import_v2, dry_run, members))
         return counts
 
-    async def export_bundle(self, folder: Optional[Path], *, since_ms: int = 0, since_import: bool = False,
-                            on_progress: Optional[OnProgress] = None, on_left_out: Optional[OnLeftOut] = None,
+    async def export_bundle(self, folder: Path | None, *, since_ms: int = 0, since_import: bool = False,
+                            on_progress: OnProgress | None = None, on_left_out: OnLeftOut | None = None,
                             files: bool = True) -> ImportCounts:
         """Writes the data of this node, which must not run, as a bundle into a new or empty folder.  With None, it only counts.
 

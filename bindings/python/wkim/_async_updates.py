@@ -1,8 +1,7 @@
 """Edits, recalls, reactions, pins and read receipts."""
-from __future__ import annotations
-
 import ctypes
-from typing import Any, AsyncIterator, Optional, Sequence
+from collections.abc import AsyncIterator, Sequence
+from typing import Any
 
 from . import _abi
 from ._abi import Edited, Include
@@ -29,8 +28,8 @@ class Updates:
         return ctypes.byref(struct(kind, login_uid=uid, channel_id=channel_id, channel_type=channel_type, **members))
 
     async def edit(self, message_id: int, payload: Payload, *, version: int = 0, request_id: str = "",
-                   epoch: Optional[int] = None, enforce: Optional[bool] = None, window_ms: int = 0,
-                   notify_cmd: bool = False, file_ids: Optional[Sequence[str]] = None) -> Edited:
+                   epoch: int | None = None, enforce: bool | None = None, window_ms: int = 0,
+                   notify_cmd: bool = False, file_ids: Sequence[str] | None = None) -> Edited:
         """Raises Conflict unless the message has this version.  Unless enforce is False, only its author may
         edit it, and only within window_ms (0: at any time).
         notify_cmd also stores a command, for SDKs that get no hints.
@@ -41,18 +40,18 @@ class Updates:
             enforce=_enforce(enforce), window_ms=window_ms, notify_cmd=int(notify_cmd),
             file_ids=_slices(file_ids or ()), n_file_ids=len(file_ids or ()), clear_file_ids=int(file_ids is not None)))
 
-    async def revoke(self, message_id: int, placeholder: Payload = b"", *, enforce: Optional[bool] = None,
+    async def revoke(self, message_id: int, placeholder: Payload = b"", *, enforce: bool | None = None,
                      window_ms: int = 0, notify_cmd: bool = False) -> Edited:
         """Recalls a message.  This is final and can be repeated."""
         return await self._node._call(read_edited, LIB.wkim_message_revoke, self._request(
             _abi.EditC, message_id=message_id, payload=put_bytes(encode(placeholder)), enforce=_enforce(enforce),
             window_ms=window_ms, notify_cmd=int(notify_cmd)))
 
-    async def react(self, message_id: int, emoji: str, on: bool = True, *, enforce: Optional[bool] = None) -> None:
+    async def react(self, message_id: int, emoji: str, on: bool = True, *, enforce: bool | None = None) -> None:
         await self._node._call(_nothing, LIB.wkim_reaction_set, self._request(
             _abi.ReactC, message_id=message_id, emoji=put(emoji), on=int(on), enforce=_enforce(enforce)))
 
-    async def reaction_users(self, message_id: int, emoji: str, *, enforce: Optional[bool] = None) -> AsyncIterator[str]:
+    async def reaction_users(self, message_id: int, emoji: str, *, enforce: bool | None = None) -> AsyncIterator[str]:
         after, more = "", True
         while more:
             uids, more = await self._node._call(read_users, LIB.wkim_reaction_users, self._request(
@@ -82,18 +81,18 @@ class Updates:
         return (await self._node._call(read_page, LIB.wkim_receipts_get, *self._channel)).receipts
 
     async def sync(self, cursor: str = "", *, limit: int = 100, reactions: bool = False,
-                   receipts: bool = False, enforce: Optional[bool] = None) -> UpdatePage:
+                   receipts: bool = False, enforce: bool | None = None) -> UpdatePage:
         """What changed since the cursor.  An empty cursor starts now."""
         include = (Include.REACTIONS if reactions else 0) | (Include.RECEIPTS if receipts else 0)
         return await self._node._call(read_page, LIB.wkim_updates_sync, self._request(
             _abi.UpdatesQueryC, cursor=put(cursor), limit=limit, include=include, enforce=_enforce(enforce)))
 
-    async def catch_up(self, cursor: str = "", *, limit: int = 100, enforce: Optional[bool] = None) -> CatchUpPage:
+    async def catch_up(self, cursor: str = "", *, limit: int = 100, enforce: bool | None = None) -> CatchUpPage:
         """Like sync, with every change of a message.  It lists deletions, after which sync requires a reset."""
         return await self._node._call(read_catch_up, LIB.wkim_updates_sync, self._request(
             _abi.UpdatesQueryC, cursor=put(cursor), limit=limit, include=CATCH_UP, enforce=_enforce(enforce)))
 
-    async def catch_up_with_pins(self, cursor: str = "", *, limit: int = 100, enforce: Optional[bool] = None) -> PinsCatchUpPage:
+    async def catch_up_with_pins(self, cursor: str = "", *, limit: int = 100, enforce: bool | None = None) -> PinsCatchUpPage:
         """Like catch_up, and also says whether the pins have changed."""
         return await self._node._call(read_pins_catch_up, LIB.wkim_updates_sync, self._request(
             _abi.UpdatesQueryC, cursor=put(cursor), limit=limit, include=CATCH_UP | Include.PINS, enforce=_enforce(enforce)))

@@ -1,10 +1,8 @@
 """The calls of Node for devices, connections and system accounts."""
-from __future__ import annotations
-
 import ctypes
 import json
 import socket
-from typing import Sequence
+from collections.abc import Sequence
 
 from . import _abi
 from ._abi import ConnOrder, Device

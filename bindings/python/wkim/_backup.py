@@ -1,6 +1,4 @@
 """Backups without a node.  These calls block; in a loop that serves others use asyncio.to_thread."""
-from __future__ import annotations
-
 import contextlib
 import ctypes
 import dataclasses
@@ -12,7 +10,7 @@ from ._library import LIB, Path, call, struct, terminated
 from ._native import LOGGER, configuration
 from ._transfer import _tell
 
-OnMissingFile = Callable[[str], object]
+type OnMissingFile = Callable[[str], object]
 MISSING = ctypes.CFUNCTYPE(None, ctypes.c_void_p, ctypes.c_char_p)
 SKIP_SEQ_NONE = 2**64 - 1
 

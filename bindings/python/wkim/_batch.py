@@ -1,6 +1,4 @@
 """Many messages in one call: the C structures are packed at once, and answers are read in a row."""
-from __future__ import annotations
-
 import ctypes
 import itertools
 import struct

@@ -1,12 +1,10 @@
 """Calls and events for threads: each call waits for its answer on a queue that it has for itself."""
-from __future__ import annotations
-
 import contextlib
 import inspect
 import queue
 import threading
 import time
-from typing import Any, Callable, Iterator, Mapping, Optional, Sequence, TypeVar, Union
+from typing import Any, Callable, Iterator, Mapping, Optional, Sequence, Union
 
 from . import _closing, _native
 from ._abi import AdmitKind, Err, HookTarget, Offer, Sent
@@ -16,9 +14,8 @@ from ._hooks import Hooks, Request
 from ._library import LIB, Error, call, check
 from ._native import Backlog, Event, Native, Pump, Queue, Value
 
-T = TypeVar("T")
-Handler = Callable[[Offer], Verdict]
-Hook = Callable[[T], object]
+type Handler = Callable[[Offer], Verdict]
+type Hook[T] = Callable[[T], object]
 # Threads of each handler; logins have their own, so that they cannot hold up messages.
 WORKERS = 16
 EDITS = 0  # the line of edits and other calls in a user's name, beside those of each AdmitKind
@@ -42,7 +39,7 @@ def repeating(function: Callable[[], None], seconds: float) -> Iterator[None]:
         ended.set()
 
 
-def uninterrupted(result: T) -> T:
+def uninterrupted[T](result: T) -> T:
     """Nothing cancels a thread."""
     return result
 
@@ -123,7 +120,7 @@ class Caller:
             raise _native.stopped()
         return native
 
-    def _call(self, read: Callable[[int], T], function: Any, *arguments: Any) -> T:
+    def _call[T](self, read: Callable[[int], T], function: Any, *arguments: Any) -> T:
         idle, node = self._idle, self._running()
         answers = _borrow(idle)
         line = _stand_in(node) if function.__name__ in OFFERED else None

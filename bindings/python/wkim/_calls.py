@@ -1,28 +1,25 @@
 """Builds the arguments of calls and reads their answers."""
-from __future__ import annotations
-
 import ctypes
 import json
-from typing import Any, Callable, Optional, Sequence, TypeVar
+from collections.abc import Callable, Sequence
+from typing import Any
 
 from . import _abi
 from ._abi import ChannelType, Page, Slice
 from ._library import LIB, Error, fit, put
 from ._native import Native
 
-E = TypeVar("E")
-
 
 def _nothing(reply: int) -> None:
     return None
 
 
-def _each(get: Any, read: Callable[[int], E]) -> Callable[[int], list[E]]:
+def _each[E](get: Any, read: Callable[[int], E]) -> Callable[[int], list[E]]:
     """Reads a list of an answer."""
     return lambda reply: [read(get(reply, i)) for i in range(LIB.wkim_reply_count(reply))]
 
 
-def _page(read: Callable[[int], list[E]]) -> Callable[[int], tuple[list[E], Page]]:
+def _page[E](read: Callable[[int], list[E]]) -> Callable[[int], tuple[list[E], Page]]:
     return lambda reply: (read(reply), _abi.read_page(LIB.wkim_reply_page(reply)))
 
 
@@ -62,14 +59,14 @@ def _owned_text(node: Native, function: Any) -> str:
         LIB.wkim_text_free(text)
 
 
-def _enforce(enforce: Optional[bool]) -> int:
+def _enforce(enforce: bool | None) -> int:
     """By default a call has the rights of the user whom it names.  True needs a user, and False is the back-end."""
     if enforce is None:
         return 0
     return 1 if enforce else _abi.ENFORCE_OFF
 
 
-def _chat(login_uid: str, channel_id: str, channel_type: int, enforce: Optional[bool]) -> tuple[Any, Any, int]:
+def _chat(login_uid: str, channel_id: str, channel_type: int, enforce: bool | None) -> tuple[Any, Any, int]:
     """The first arguments of a call that has no `enforce` in C, where the back-end names no user."""
     kind = _kind(channel_type)
     if enforce and not login_uid:

@@ -1,6 +1,4 @@
 """Fetches what a client has missed from the client API (docs/features/client-api.md)."""
-from __future__ import annotations
-
 import asyncio
 import base64
 import contextlib
@@ -8,13 +6,14 @@ import http.client
 import json
 import ssl
 import urllib.parse
-from typing import Any, AsyncIterator, Callable, Optional
+from collections.abc import AsyncIterator, Callable
+from typing import Any
 
 from ._abi import ChannelType, Err, Flag, Message
 from ._extras import SYSTEM_UID
 from ._library import Error
 
-Channel = tuple[str, int]
+type Channel = tuple[str, int]
 SYSTEM_CHAT = (SYSTEM_UID, ChannelType.PERSON)  # it is never listed as a conversation
 FLAGS = {"no_persist": Flag.NO_PERSIST, "red_dot": Flag.RED_DOT, "sync_once": Flag.SYNC_ONCE}
 PAGE = 200
@@ -39,7 +38,7 @@ class CatchUp:
     """Knows how far each chat has been delivered.  Its calls raise EAGAIN if they may work later."""
 
     def __init__(self, urls: list[str], uid: str, device_flag: int, token: Callable[[], str],
-                 tls: Optional[ssl.SSLContext]) -> None:
+                 tls: ssl.SSLContext | None) -> None:
         if not all(url.startswith(("http://", "https://")) for url in urls):
             raise Error(Err.EINVAL, "catch_up must be the URL of clientApi.addr, as in http://127.0.0.1:5400")
         self.urls, self._uid, self._tls, self._token = urls, uid, tls, token

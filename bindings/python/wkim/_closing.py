@@ -6,13 +6,12 @@ program's own sends may cause more without end, and a task or thread that is its
 
 A reader that no longer asks for events may have passed the last one to work that we cannot see, however it has ended.  It is
 reported as GONE.  Only a reader that comes back for more is IDLE."""
-from __future__ import annotations
-
 import contextlib
 import math
 import select
 import time
-from typing import Any, Collection, Iterable, Iterator
+from collections.abc import Collection, Iterable, Iterator
+from typing import Any
 
 from ._abi import ReaderState
 from ._native import Backlog, Native

@@ -1,15 +1,13 @@
 """Discovery providers written in Python."""
-from __future__ import annotations
-
 import ctypes
-from typing import Callable, Iterable, Union
+from collections.abc import Callable, Iterable
 
 from ._abi import Err
 from ._library import LIB, call, terminated
 from ._native import LOGGER, Native
 
 # Lists "host:port" or (node id, "host:port") of all nodes.  It runs on a thread of the library and may block.
-Provider = Callable[[], Iterable[Union[str, tuple[int, str]]]]
+type Provider = Callable[[], Iterable[str | tuple[int, str]]]
 CALLBACK = ctypes.CFUNCTYPE(ctypes.c_int, ctypes.c_void_p, ctypes.c_void_p)
 
 

@@ -1,11 +1,9 @@
 """What the dataclasses of the C interface can do beyond holding values."""
-from __future__ import annotations
-
 import base64
 import json
-from typing import Any, Union
+from typing import Any
 
-Payload = Union[str, bytes, dict[str, Any]]
+type Payload = str | bytes | dict[str, Any]
 PERSON = 1
 SYSTEM_UID = "____system"
 

@@ -1,13 +1,12 @@
 """Webhook events and data source questions as callbacks."""
-from __future__ import annotations
-
 import base64
 import gzip
 import inspect
 import json
 import threading
+from collections.abc import Awaitable, Callable, Iterable, Mapping
 from dataclasses import dataclass, field, fields
-from typing import Any, Awaitable, Callable, Iterable, Mapping, Optional, TypeVar, Union
+from typing import Any
 
 from . import _abi
 from ._abi import ChannelFlag, Flag, HookRequest, HookTarget, Presence, PushDevice
@@ -18,9 +17,8 @@ from ._native import LOGGER, Native, Pump, Value
 from ._results import from_json
 from ._social import GroupEvent, read_report
 
-T = TypeVar("T")
-Answer = Union[T, Awaitable[T]]
-Function = Callable[..., Any]
+type Answer[T] = T | Awaitable[T]
+type Function = Callable[..., Any]
 
 
 @dataclass(frozen=True)
@@ -45,7 +43,7 @@ class HookMessage(Content):
         return self.channel_id.removesuffix("____cmd")
 
 
-def locate(message: Union[_abi.Message, HookMessage]) -> tuple[str, str]:
+def locate(message: _abi.Message | HookMessage) -> tuple[str, str]:
     """The channel_id and login_uid under which a message is stored."""
     if not isinstance(message, HookMessage):
         return message.channel_id, ""
@@ -82,7 +80,7 @@ class Reminder:
 class PushTarget(PushDevice):
     """A device to notify."""
     mentioned: bool = False
-    badge: Optional[int] = None  # the user's unread total, with push.badge
+    badge: int | None = None  # the user's unread total, with push.badge
 
 
 @dataclass(frozen=True)
@@ -100,11 +98,11 @@ class DataSource:
     With `subscribers`, the three lists replace the stored ones, and a list without a function is empty.
     `channel_flags` returns ChannelFlag bits: BAN, DISBAND and LARGE.  Answers are cached for datasource.cacheExpire.
     """
-    subscribers: Optional[Callable[[str, int], Answer[Iterable[str]]]] = None
-    allowlist: Optional[Callable[[str, int], Answer[Iterable[str]]]] = None
-    denylist: Optional[Callable[[str, int], Answer[Iterable[str]]]] = None
-    channel_flags: Optional[Callable[[str, int], Answer[int]]] = None
-    system_uids: Optional[Callable[[], Answer[Iterable[str]]]] = None
+    subscribers: Callable[[str, int], Answer[Iterable[str]]] | None = None
+    allowlist: Callable[[str, int], Answer[Iterable[str]]] | None = None
+    denylist: Callable[[str, int], Answer[Iterable[str]]] | None = None
+    channel_flags: Callable[[str, int], Answer[int]] | None = None
+    system_uids: Callable[[], Answer[Iterable[str]]] | None = None
 
     def __post_init__(self) -> None:
         if self.subscribers is None and (self.allowlist or self.denylist or self.channel_flags):
@@ -172,18 +170,18 @@ def _log_dead_letter(request: HookRequest) -> None:
                  request.body.decode("utf-8", "replace"))
 
 
-def _present(functions: Mapping[str, Optional[Function]]) -> dict[str, Function]:
+def _present(functions: Mapping[str, Function | None]) -> dict[str, Function]:
     return {name: function for name, function in functions.items() if function is not None}
 
 
 class Hooks:
     """The callbacks of a node, other than admission."""
 
-    def __init__(self, offline: Optional[Function], notify: Optional[Function], status: Optional[Function],
-                 dead_letter: Optional[Function], source: Optional[DataSource],
-                 discovery: Optional[Mapping[str, Provider]], push: Optional[Function] = None,
-                 report: Optional[Function] = None, group: Optional[Function] = None,
-                 stream: Optional[Function] = None, unread: Optional[Function] = None) -> None:
+    def __init__(self, offline: Function | None, notify: Function | None, status: Function | None,
+                 dead_letter: Function | None, source: DataSource | None,
+                 discovery: Mapping[str, Provider] | None, push: Function | None = None,
+                 report: Function | None = None, group: Function | None = None,
+                 stream: Function | None = None, unread: Function | None = None) -> None:
         source = source or DataSource()
         self.events = _present({"msg.offline": offline, "msg.notify": notify, "user.onlinestatus": status,
                                 "msg.report": report, "group.change": group, "msg.stream": stream, "msg.unread": unread})

@@ -1,16 +1,14 @@
 """Finds and loads libwkim, and turns its error codes into exceptions."""
-from __future__ import annotations
-
 import ctypes
 import functools
 import operator
 import os
-from typing import Any, Callable, NoReturn, Optional, Union
+from typing import Any, Callable, NoReturn, Optional
 
 from . import _abi
 from ._abi import Err, Outcome, Slice
 
-Path = Union[str, "os.PathLike[str]"]
+type Path = str | os.PathLike[str]
 
 
 class Missing:

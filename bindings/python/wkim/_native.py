@@ -1,6 +1,4 @@
 """What the asyncio node and the synchronous one share: the C node and its queues."""
-from __future__ import annotations
-
 import contextlib
 import ctypes
 import logging
@@ -11,15 +9,14 @@ import threading
 import time
 import traceback
 import weakref
-from typing import Any, Callable, Iterable, Iterator, Mapping, Optional, TypeVar, Union
+from typing import Any, Callable, Iterable, Iterator, Mapping, Optional, Union
 
 from . import _abi
 from ._abi import Err, ReplyKind
 from ._library import LIB, Error, Missing, call, check, reply_error, terminated
 
-T = TypeVar("T")
-Value = Union[str, int, bool, Iterable[str]]
-Event = Union[_abi.Message, _abi.Presence, _abi.Change]
+type Value = str | int | bool | Iterable[str]
+type Event = _abi.Message | _abi.Presence | _abi.Change
 STOP_MS = 10000
 # A start waits this long before it looks for signals and for a stop again.
 LOOK_MS = 50
@@ -122,7 +119,7 @@ class Log:
             traceback.print_exc()
 
 
-def answer(reply: int, read: Callable[[int], T]) -> T:
+def answer[T](reply: int, read: Callable[[int], T]) -> T:
     """The value of an answer, or its error.  Frees it."""
     try:
         error = reply_error(reply)

@@ -1,6 +1,4 @@
 """Results of erasure, of the health check, of verification and of recovery."""
-from __future__ import annotations
-
 from dataclasses import dataclass
 
 

@@ -1,20 +1,17 @@
 """Reads the data of a stopped node or a backup."""
-from __future__ import annotations
-
 import ctypes
 import threading
 import weakref
-from typing import Any, Callable, Iterator, Optional, TypeVar
+from collections.abc import Callable, Iterator
+from typing import Any
 
 from . import _abi
 from ._abi import ChannelType, Err, Message, Record, StoreChannel, StoreConversation, StoreInfo, StoreKind, StoreMember
 from ._library import LIB, Error, Path, call, put, terminated
 from ._native import OF_PROCESS, Native
 
-T = TypeVar("T")
 
-
-def _close(store: ctypes.c_void_p, cursors: set[Optional[int]], lock: threading.RLock) -> None:
+def _close(store: ctypes.c_void_p, cursors: set[int | None], lock: threading.RLock) -> None:
     with lock:
         while cursors:
             LIB.wkim_store_cursor_close(cursors.pop())
@@ -32,9 +29,9 @@ class Reader:
     The calls block.  scratch_dir (default: $TMPDIR) needs room for the unpacked backup or the node's log.
     """
 
-    def __init__(self, folder: Path, *, scratch_dir: Optional[Path] = None) -> None:
+    def __init__(self, folder: Path, *, scratch_dir: Path | None = None) -> None:
         self._store = ctypes.c_void_p()
-        self._cursors: set[Optional[int]] = set()
+        self._cursors: set[int | None] = set()
         self._lock = threading.RLock()
         Native.ever = True  # RocksDB has threads from now on
         call(LIB.wkim_store_open, ctypes.byref(self._store), terminated(folder),
@@ -62,7 +59,7 @@ class Reader:
             raise Error(Err.ESTOPPED, "the reader is closed")
         return call(function, *arguments)
 
-    def _items(self, kind: StoreKind, name: str, channel_type: int, get: Any, read: Callable[[int], T]) -> Iterator[T]:
+    def _items[T](self, kind: StoreKind, name: str, channel_type: int, get: Any, read: Callable[[int], T]) -> Iterator[T]:
         cursor = ctypes.c_void_p()
         with self._lock:
             self._call(LIB.wkim_store_cursor_open, ctypes.byref(cursor), self._store, kind, put(name), channel_type)

@@ -1,10 +1,9 @@
 """A C remote node, in the place of an embedded one."""
-from __future__ import annotations
-
 import ctypes
 import math
 import os
-from typing import Any, Iterable, Union
+from collections.abc import Iterable
+from typing import Any
 
 from . import _abi
 from ._abi import Err
@@ -16,7 +15,7 @@ QUERIES = {"wkim_node_ready", "wkim_node_level", "wkim_node_cluster", "wkim_node
            "wkim_node_check_ready", "wkim_message_id_make", "wkim_remote_search"}
 
 
-def remote_options(urls: Union[str, Iterable[str]], token: str, ca_file: Path, timeout: float) -> Any:
+def remote_options(urls: str | Iterable[str], token: str, ca_file: Path, timeout: float) -> Any:
     if not timeout > 0:
         raise Error(Err.EINVAL, "timeout is %r: it must be above 0 seconds" % timeout)
     return struct(_abi.RemoteOptionsC, urls=terminated(urls if isinstance(urls, str) else ",".join(urls)),

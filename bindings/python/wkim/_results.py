@@ -1,20 +1,17 @@
 """Result types that are not plain C structs.  The library gives most of them as JSON."""
-from __future__ import annotations
-
 import dataclasses
 import functools
 import typing
 from dataclasses import dataclass, field
-from typing import Any, NamedTuple, Optional, TypeVar
+from typing import Any, NamedTuple
 
 from . import _abi
 from ._abi import ChannelType, Message
 
-T = TypeVar("T")
 _type_hints: Any = functools.lru_cache(maxsize=None)(typing.get_type_hints)
 
 
-def from_json(kind: type[T], members: dict[str, Any]) -> T:
+def from_json[T](kind: type[T], members: dict[str, Any]) -> T:
     """Builds a dataclass from a JSON object, without the members that it does not know."""
     return kind(**{name: _convert(hint, members[name]) for name, hint in _type_hints(kind).items() if name in members})
 
@@ -35,7 +32,7 @@ class Conversation(_abi.Conversation):
     recents: tuple[Message, ...] = ()
 
     @property
-    def last_message(self) -> Optional[Message]:
+    def last_message(self) -> Message | None:
         return self.recents[0] if self.recents else None
 
 
@@ -110,8 +107,8 @@ class ClusterSlot:
     leader: int  # 0: none
     term: int
     replicas: list[int]
-    committed: Optional[int] = None  # these two only where this node has a replica
-    applied: Optional[int] = None
+    committed: int | None = None  # these two only where this node has a replica
+    applied: int | None = None
 
 
 @dataclass(frozen=True)
@@ -119,7 +116,7 @@ class ClusterWait:
     """Something that the cluster waits for: `key` is for programs, `text` for people."""
     key: str
     text: str
-    node: Optional[int] = None
+    node: int | None = None
 
 
 @dataclass(frozen=True)
@@ -172,7 +169,7 @@ class TraceReceivers:
     not_read: int
     pushed: int
     acknowledged: int
-    list: typing.List[TraceReceiver]
+    list: list[TraceReceiver]
     joined_later: int = 0  # they became members after the message, and `total` leaves them out
 
 
@@ -198,7 +195,7 @@ class Trace:
     channel_type: int = 0
     from_uid: str = ""
     client_msg_no: str = ""
-    stored: Optional[TraceStored] = None
-    receivers: Optional[TraceReceivers] = None
+    stored: TraceStored | None = None
+    receivers: TraceReceivers | None = None
     webhooks: dict[str, str] = field(default_factory=dict)
     unreachable: list[int] = field(default_factory=list)  # the nodes that did not answer

@@ -2,21 +2,18 @@
 
 They are kept apart from the client's chats, so that they cannot crowd those out.
 """
-from __future__ import annotations
-
 import asyncio
 import collections
 import contextlib
 import random
 from collections.abc import AsyncIterator, Callable, Coroutine, Iterator
-from typing import Any, Protocol, TypeVar
+from typing import Any, Protocol
 
 from ._abi import ChannelType, Err, Flag, Message
 from ._catch_up import PAGE, CatchUp
 from ._library import Error
 from ._native import LOGGER
 
-T = TypeVar("T")
 PAUSE_S_MAX = 5
 WAITING_MAX = 1000
 WAITING_BYTES_MAX = 16 << 20
@@ -160,7 +157,7 @@ class Room:
 
 
 class _Wait(Protocol):
-    def __call__(self, call: Coroutine[Any, Any, T]) -> T: ...
+    def __call__[T](self, call: Coroutine[Any, Any, T]) -> T: ...
 
 
 class SyncRoom:

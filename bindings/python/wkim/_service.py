@@ -1,12 +1,11 @@
 """The C service, in the place of a plain C node."""
-from __future__ import annotations
-
 import contextlib
 import ctypes
 import logging
 import threading
 import time
-from typing import Any, Iterator, Mapping, NamedTuple, Optional
+from collections.abc import Iterator, Mapping
+from typing import Any, NamedTuple
 
 from . import _abi
 from ._abi import Err
@@ -19,7 +18,7 @@ REPORT = ctypes.CFUNCTYPE(None, ctypes.c_void_p, ctypes.c_int, ctypes.c_char_p)
 
 
 class ConfigFile(NamedTuple):
-    path: Optional[str]
+    path: str | None
     env: bool
 
     def load(self, config: Any) -> int:
@@ -38,14 +37,14 @@ class ConfigFile(NamedTuple):
 class NativeService(Native):
     """`address` is the service's node, which is replaced during the start if it joins a cluster."""
 
-    def __init__(self, owner: object, values: Mapping[str, Value], file: ConfigFile, console_dir: Optional[bytes],
-                 demo_dir: Optional[bytes]) -> None:
+    def __init__(self, owner: object, values: Mapping[str, Value], file: ConfigFile, console_dir: bytes | None,
+                 demo_dir: bytes | None) -> None:
         self._demo_dir = demo_dir
         self._console_dir = console_dir
         self._file = file
         self._service = ctypes.c_void_p()
         self._callbacks = PREPARE(self._prepare_node), RELEASE(self._release_node)
-        self._failure: Optional[BaseException] = None
+        self._failure: BaseException | None = None
         self._waits_for = ""
         self._control_lock = threading.RLock()
         self._controllers: list[int] = []  # threads that hold or wait for that lock
@@ -148,6 +147,6 @@ class NativeService(Native):
             LIB.wkim_service_stop(self._service, STOP_MS)
             self.quiet = True
 
-    def _destroy(self, address: Optional[int]) -> None:
+    def _destroy(self, address: int | None) -> None:
         LIB.wkim_service_free(self._service)
         self.quiet = True

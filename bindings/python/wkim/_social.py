@@ -1,10 +1,8 @@
 """Arguments and results of the calls for people and groups."""
-from __future__ import annotations
-
 import base64
 import ctypes
 from dataclasses import dataclass
-from typing import Any, Optional
+from typing import Any
 
 from . import _abi
 from ._abi import GroupHistory, GroupWho, Role
@@ -97,7 +95,7 @@ class LiveRoomState:
     extra: str  # the notice
     slow_mode: int  # seconds
     who_sends: GroupWho
-    role: Optional[Role]  # None for the back-end
+    role: Role | None  # None for the back-end
     mute_until: int
     slow_mode_left_ms: int
 
@@ -112,18 +110,18 @@ class GroupEvent:
     uids: list[str]
     owner: str
     timestamp_ms: int
-    ban: Optional[bool] = None
-    role: Optional[str] = None
-    mute_until: Optional[int] = None
-    who_adds: Optional[str] = None
-    who_sends: Optional[str] = None
-    max_members: Optional[int] = None
-    url: Optional[str] = None
-    history: Optional[str] = None  # all or joined, from the change that has set it
-    slow_mode: Optional[int] = None  # of a room
+    ban: bool | None = None
+    role: str | None = None
+    mute_until: int | None = None
+    who_adds: str | None = None
+    who_sends: str | None = None
+    max_members: int | None = None
+    url: str | None = None
+    history: str | None = None  # all or joined, from the change that has set it
+    slow_mode: int | None = None  # of a room
 
 
-def actor(login_uid: Optional[str]) -> _abi.Slice:
+def actor(login_uid: str | None) -> _abi.Slice:
     """C takes an empty uid for the back-end, whose rights a missing sign-in must not give."""
     if login_uid == "":
         raise Error(_abi.Err.EINVAL, "login_uid must name the acting user; the back-end leaves it out")

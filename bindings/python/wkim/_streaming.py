@@ -4,8 +4,6 @@ All answers of a client share the user's request rate.  They take turns in order
 written when its turn comes.  So a busy bot posts fewer and longer deltas, and no answer starves until the server
 takes it for abandoned.
 """
-from __future__ import annotations
-
 import asyncio
 import contextlib
 import http.client
@@ -15,7 +13,6 @@ import time
 import uuid
 from collections.abc import AsyncIterable, AsyncIterator, Awaitable, Callable, Iterable, Iterator
 from concurrent.futures import ThreadPoolExecutor
-from typing import Union
 
 from ._abi import Err, Reason, Sent
 from ._catch_up import CatchUp
@@ -23,8 +20,8 @@ from ._library import Error, Refused
 from ._room import pauses
 from ._text import KEEP_ALIVE_S, SILENCE_S_MAX, Pieces, character_start
 
-Piece = Union[str, tuple[str, Union[str, None]], None]
-Fields = dict[str, object]
+type Piece = str | tuple[str, str | None] | None
+type Fields = dict[str, object]
 BATCH_S = 0.1  # pieces that come faster are joined
 DELTA_BYTES_MAX = 65536
 REQUESTS_MAX = 8  # under way at once

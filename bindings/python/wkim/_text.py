@@ -1,6 +1,4 @@
 """The text of a stream, which arrives in pieces."""
-from __future__ import annotations
-
 import codecs
 import contextlib
 from collections.abc import Iterator

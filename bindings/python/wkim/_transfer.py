@@ -1,24 +1,23 @@
 """Imports and exports data.  The library's calls block, cannot be interrupted, and run their callbacks on the calling thread."""
-from __future__ import annotations
-
 import ctypes
 import dataclasses
 import inspect
 import os
 import threading
+from collections.abc import Callable, Iterable, Mapping
 from concurrent.futures import ThreadPoolExecutor
-from typing import Any, Callable, Iterable, Mapping, Optional, Union
+from typing import Any
 
 from . import _abi
 from ._abi import ImportChanges, ImportCounts, ImportMissing
 from ._library import LIB, Path, call, struct, terminated
 from ._native import LOGGER, Native, Value, configuration
 
-Folders = Union[Path, Iterable[Path]]
-OnProgress = Callable[[ImportCounts], object]
-OnLeftOut = Callable[[str, str], object]
-OnMissing = Callable[[ImportMissing], object]
-Load = Callable[[Any], object]  # adds a service's file and variables to a C configuration
+type Folders = Path | Iterable[Path]
+type OnProgress = Callable[[ImportCounts], object]
+type OnLeftOut = Callable[[str, str], object]
+type OnMissing = Callable[[ImportMissing], object]
+type Load = Callable[[Any], object]  # adds a service's file and variables to a C configuration
 LEFT_OUT = ctypes.CFUNCTYPE(None, ctypes.c_void_p, ctypes.c_char_p, ctypes.c_char_p)
 PROGRESS = ctypes.CFUNCTYPE(None, ctypes.c_void_p, ctypes.c_void_p)
 MISSING = ctypes.CFUNCTYPE(None, ctypes.c_void_p, ctypes.c_void_p)
@@ -74,8 +73,8 @@ class NativeImport(Native):
 class Transfer:
     """One import or export."""
 
-    def __init__(self, values: Mapping[str, Value], load: Load, on_progress: Optional[OnProgress],
-                 on_left_out: Optional[OnLeftOut]) -> None:
+    def __init__(self, values: Mapping[str, Value], load: Load, on_progress: OnProgress | None,
+                 on_left_out: OnLeftOut | None) -> None:
         if any(map(inspect.iscoroutinefunction, (on_progress, on_left_out))):
             raise TypeError("on_progress and on_left_out run on the thread of the transfer: give plain functions, not `async def`")
         self._values, self._load = values, load
@@ -100,7 +99,7 @@ class Transfer:
     def _run(self, perform: Callable[[Any, Any], object], kind: Any, members: Mapping[str, Any]) -> ImportCounts:
         return _abi.read_import_counts(self._fill(self._counts, perform, kind, members))
 
-    def continue_chats(self, dry_run: bool, on_missing: Optional[OnMissing], members: Mapping[str, Any]) -> ImportChanges:
+    def continue_chats(self, dry_run: bool, on_missing: OnMissing | None, members: Mapping[str, Any]) -> ImportChanges:
         if inspect.iscoroutinefunction(on_missing):
             raise TypeError("on_missing runs on the thread of the transfer: give a plain function, not `async def`")
         self._callbacks["missing"] = MISSING(lambda _, chat: _tell(on_missing or _log_loss, _abi.read_import_missing(chat)))

@@ -1,6 +1,4 @@
 """Results of the calls for edits, reactions, pins and read receipts."""
-from __future__ import annotations
-
 import ctypes
 from dataclasses import dataclass
 from typing import Any

@@ -1,6 +1,4 @@
 """A page of a view of the history."""
-from __future__ import annotations
-
 from dataclasses import dataclass
 
 from . import _abi

@@ -1,6 +1,4 @@
 """A WebSocket client for bots and tests.  It needs the extra: pip install "wkim[client]"."""
-from __future__ import annotations
-
 import asyncio
 import base64
 import collections
@@ -12,7 +10,8 @@ import ssl
 import threading
 import time
 import uuid
-from typing import Any, AsyncIterable, AsyncIterator, Callable, Coroutine, Iterable, Iterator, Literal, NamedTuple, Optional, TypeVar, Union
+from collections.abc import AsyncIterable, AsyncIterator, Callable, Coroutine, Iterable, Iterator
+from typing import Any, Literal, NamedTuple
 
 from ._abi import ChannelType, Err, Flag, Message, Reason, Sent
 from ._catch_up import PAGE, CatchUp, named_url, stored_id
@@ -29,7 +28,6 @@ except ImportError as missing:
     raise ImportError('wkim.client needs websockets 17.4 or later: pip install "wkim[client]"') from missing
 
 __all__ = ["Client", "Gap", "Room", "SyncClient", "SyncRoom"]
-T = TypeVar("T")
 PING_S = 30
 CONNECT_S = 10
 PAUSE_S_MAX = 5
@@ -113,11 +111,11 @@ class Client:
     catch_up gives its URL instead, or several, and the client then waits for it.  With False, gaps pass unnoticed.
     """
 
-    def __init__(self, urls: Union[str, Iterable[str]], uid: str, *, token: Union[str, Callable[[], str]] = "",
+    def __init__(self, urls: str | Iterable[str], uid: str, *, token: str | Callable[[], str] = "",
                  device_flag: int = 0, device_id: str = "", ca_file: Path = "", timeout: float = 30,
-                 on_connect: Optional[Callable[[], object]] = None,
-                 on_event: Optional[Callable[[dict[str, Any]], object]] = None,
-                 catch_up: Union[str, Iterable[str], Literal[False], None] = None) -> None:
+                 on_connect: Callable[[], object] | None = None,
+                 on_event: Callable[[dict[str, Any]], object] | None = None,
+                 catch_up: str | Iterable[str] | Literal[False] | None = None) -> None:
         self.uid = uid
         self._urls = [urls] if isinstance(urls, str) else list(urls)
         if not self._urls or not all(url.startswith(("ws://", "wss://")) for url in self._urls):
@@ -133,17 +131,17 @@ class Client:
         self._finds_api = not apis and catch_up is not False
         self._named_api = ""  # by the latest login that has named one
         self._login_token = ""  # for that API, since asking for another token may end the connection's
-        self._held: Optional[list[Message]] = None  # what arrives while a catch-up is due
+        self._held: list[Message] | None = None  # what arrives while a catch-up is due
         self._fetched: set[int] = set()  # ids of the latest catch-up, however many
         self._joined: dict[str, Room] = {}
         self._watched: set[str] = set()  # by this connection, as the server has answered
         self._ids = itertools.count(1)
         self._requests: dict[str, _Request] = {}
         self._seen: collections.OrderedDict[int, None] = collections.OrderedDict()
-        self._unread: collections.deque[Union[Message, Gap]] = collections.deque()
-        self._outbox: Optional[asyncio.Queue[str]] = None  # of the current connection
-        self._task: Optional[asyncio.Task[None]] = None
-        self._ended: Optional[Error] = Error(Err.ESTOPPED, "the client is not open: use it inside `with`")
+        self._unread: collections.deque[Message | Gap] = collections.deque()
+        self._outbox: asyncio.Queue[str] | None = None  # of the current connection
+        self._task: asyncio.Task[None] | None = None
+        self._ended: Error | None = Error(Err.ESTOPPED, "the client is not open: use it inside `with`")
 
     @property
     def connected(self) -> bool:
@@ -167,7 +165,7 @@ class Client:
         await asyncio.sleep(0)  # the task takes the socket over
         return self
 
-    async def _start_named_api(self) -> Optional[CatchUp]:
+    async def _start_named_api(self) -> CatchUp | None:
         if not self._named_api:
             return None
         catch_up = CatchUp([self._named_api], self.uid, self._device["deviceFlag"], lambda: self._login_token, self._tls)
@@ -194,7 +192,7 @@ class Client:
         The topic "re:7" makes it a reply in the thread of message 7."""
         return await self._send_message(channel_id, payload, channel_type, client_msg_no, flags, expire_s, topic)
 
-    async def stream(self, channel_id: str, pieces: Union[Iterable[Piece], AsyncIterable[Piece]], *,
+    async def stream(self, channel_id: str, pieces: Iterable[Piece] | AsyncIterable[Piece], *,
                      channel_type: int = ChannelType.PERSON, client_msg_no: str = "", topic: str = "") -> bool:
         """Sends a message whose text appears piece by piece.  Returns False if it was stopped before its end.
 
@@ -233,7 +231,7 @@ class Client:
         return await self.send((message.from_uid if to_sender else message.to) or SYSTEM_UID, payload,
                                channel_type=message.channel_type, topic=topic)
 
-    async def receive(self, timeout: Optional[float] = None) -> Message:
+    async def receive(self, timeout: float | None = None) -> Message:
         """The next message.  Raises ETIMEOUT, Gap, or what ended the client once all messages are read."""
         while not self._unread:
             if self._ended is not None:
@@ -271,7 +269,7 @@ class Client:
             raise
         return room
 
-    async def _subscribe(self, room: Room, tries: Optional[int]) -> None:
+    async def _subscribe(self, room: Room, tries: int | None) -> None:
         for tried, pause in enumerate(pauses(), 1):
             if room._ended is not None:
                 raise room._ended
@@ -510,15 +508,15 @@ async def _write(socket: ClientConnection, outbox: asyncio.Queue[str]) -> None:
 class SyncClient:
     """Client for threads, with the same arguments.  It runs on a thread of its own, as do its callbacks."""
 
-    def __init__(self, urls: Union[str, Iterable[str]], uid: str, *, token: Union[str, Callable[[], str]] = "",
+    def __init__(self, urls: str | Iterable[str], uid: str, *, token: str | Callable[[], str] = "",
                  device_flag: int = 0, device_id: str = "", ca_file: Path = "", timeout: float = 30,
-                 on_connect: Optional[Callable[[], object]] = None,
-                 on_event: Optional[Callable[[dict[str, Any]], object]] = None,
-                 catch_up: Union[str, Iterable[str], Literal[False], None] = None) -> None:
+                 on_connect: Callable[[], object] | None = None,
+                 on_event: Callable[[dict[str, Any]], object] | None = None,
+                 catch_up: str | Iterable[str] | Literal[False] | None = None) -> None:
         self.uid = uid
         self._client = Client(urls, uid, token=token, device_flag=device_flag, device_id=device_id, ca_file=ca_file,
                               timeout=timeout, on_connect=on_connect, on_event=on_event, catch_up=catch_up)
-        self._loop: Optional[asyncio.AbstractEventLoop] = None
+        self._loop: asyncio.AbstractEventLoop | None = None
         self._lock = threading.RLock()
 
     @property
@@ -555,7 +553,7 @@ class SyncClient:
         if calls := asyncio.all_tasks() - {asyncio.current_task()}:
             await asyncio.wait(calls, timeout=CONNECT_S)
 
-    def _wait(self, call: Coroutine[Any, Any, T]) -> T:
+    def _wait[T](self, call: Coroutine[Any, Any, T]) -> T:
         with self._lock:
             if self._loop is None:
                 call.close()
@@ -574,7 +572,7 @@ class SyncClient:
         return self._wait(self._client.send(channel_id, payload, channel_type=channel_type,
                                             client_msg_no=client_msg_no, flags=flags, expire_s=expire_s, topic=topic))
 
-    def stream(self, channel_id: str, pieces: Union[Iterable[Piece], AsyncIterable[Piece]], *,
+    def stream(self, channel_id: str, pieces: Iterable[Piece] | AsyncIterable[Piece], *,
                channel_type: int = ChannelType.PERSON, client_msg_no: str = "", topic: str = "") -> bool:
         return self._wait(self._client.stream(channel_id, pieces, channel_type=channel_type, client_msg_no=client_msg_no, topic=topic))
 
@@ -584,7 +582,7 @@ class SyncClient:
     def reply(self, message: Message, payload: Payload, *, topic: str = "") -> Sent:
         return self._wait(self._client.reply(message, payload, topic=topic))
 
-    def receive(self, timeout: Optional[float] = None) -> Message:
+    def receive(self, timeout: float | None = None) -> Message:
         return self._wait(self._client.receive(timeout))
 
     def __iter__(self) -> Iterator[Message]:

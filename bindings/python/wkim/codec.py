@@ -1,6 +1,4 @@
 """The binary protocol of the clients: packets from and to bytes, and the keys of a connection."""
-from __future__ import annotations
-
 import ctypes
 import weakref
 from dataclasses import fields

@@ -1,6 +1,4 @@
 """A node inside your program, for asyncio: one event loop uses a node."""
-from __future__ import annotations
-
 import contextlib
 import ctypes
 import json
@@ -9,8 +7,7 @@ import os
 import threading
 import time
 import weakref
-from typing import (Any, AsyncIterator, Callable, ContextManager, Coroutine, Generic, Iterable, Mapping, Optional, Sequence, TypeVar,
-                    Union, cast)
+from typing import Any, AsyncIterator, Callable, ContextManager, Coroutine, Iterable, Mapping, Optional, Self, Sequence, Union, cast
 
 from . import _abi, _closing
 from ._abi import (AdmitKind, Backup, ChannelInfo, ChannelName, ChannelType, Deleted, Device, Err, HookRequest, List,
@@ -49,13 +46,10 @@ from ._results import from_json
 from ._service import ConfigFile, NativeService
 from ._social import GroupEvent, Report
 
-N = TypeVar("N", bound="Node")
-R = TypeVar("R", bound="RemoteNode")
-E = TypeVar("E")
 READY_POLL_S = 0.02
 
 
-class Stream(Generic[E]):
+class Stream[E]:
     """Events as they come.  A loop over it ends with its close(), or when the node has ended and all are read."""
 
     def __init__(self, events: Events) -> None:
@@ -194,7 +188,7 @@ class Node(MessageCalls, ConversationCalls, UserCalls, FileCalls, ErasureCalls, 
         await self._stop()  # it may still be ending
         self.addresses, self.__hold = [], None
 
-    async def __aenter__(self: N) -> N:
+    async def __aenter__(self) -> Self:
         await self.__end_earlier_run()
         try:
             await self._join()
@@ -219,7 +213,7 @@ class Node(MessageCalls, ConversationCalls, UserCalls, FileCalls, ErasureCalls, 
     async def __aexit__(self, *_: Any) -> None:
         await self.close()
 
-    def hold(self: N) -> contextlib.AbstractAsyncContextManager[N]:
+    def hold(self) -> contextlib.AbstractAsyncContextManager[Self]:
         """Takes the node's place in `with`.  The block begins as soon as the node runs, even if it still waits for its cluster:
 
             async with node.hold():
@@ -231,7 +225,7 @@ class Node(MessageCalls, ConversationCalls, UserCalls, FileCalls, ErasureCalls, 
         return self.__holding()
 
     @contextlib.asynccontextmanager
-    async def __holding(self: N) -> AsyncIterator[N]:
+    async def __holding(self) -> AsyncIterator[Self]:
         await self.__end_earlier_run()
         self._closed, self.__hold = False, _Hold(self._listen)
         await self.__begin()
@@ -487,8 +481,8 @@ class Node(MessageCalls, ConversationCalls, UserCalls, FileCalls, ErasureCalls, 
         """All channels that were made, in no order; they are read page by page."""
         return self._all(LIB.wkim_channels, _each(LIB.wkim_reply_channel, _abi.read_channel_name), page_size)
 
-    async def _all(self, function: Any, read: Callable[[int], list[E]], page_size: int,
-                   *arguments: Any) -> AsyncIterator[E]:
+    async def _all[E](self, function: Any, read: Callable[[int], list[E]], page_size: int,
+                      *arguments: Any) -> AsyncIterator[E]:
         page = Page(cursor="", more=1)
         while page.more:
             found, page = await self._call(_page(read), function, *arguments, put(page.cursor), page_size)
@@ -706,7 +700,7 @@ class RemoteNode(ServiceCalls):
                 self._open_remote()
         return super()._running()
 
-    async def __aenter__(self: R) -> R:
+    async def __aenter__(self) -> Self:
         self._closed = False
         try:
             await self.system_uids()

@@ -1,7 +1,5 @@
 """wkim-push: sends a server's push notifications through APNs, FCM and Web Push."""
 # mypy: disable-error-code="import-not-found,import-untyped"
-from __future__ import annotations
-
 import argparse
 import asyncio
 import logging

@@ -1,14 +1,13 @@
 """APNs, through aioapns."""
 # mypy: disable-error-code="import-not-found,import-untyped", allow-subclassing-any
-from __future__ import annotations
-
 import asyncio
 import base64
 import http.client
 import re
 import socket
+from collections.abc import Callable
 from http import HTTPStatus
-from typing import Any, Callable
+from typing import Any
 from urllib.parse import quote, unquote, urlsplit
 
 from aioapns import NotificationRequest, PushType

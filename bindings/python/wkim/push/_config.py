@@ -1,6 +1,4 @@
 """The keys of wkim-push."""
-from __future__ import annotations
-
 import contextlib
 import os
 import re
@@ -9,7 +7,7 @@ from collections.abc import Iterator, Mapping
 from typing import Any
 from urllib.parse import urlsplit
 
-Config = dict[str, Any]  # by dotted key
+type Config = dict[str, Any]  # by dotted key
 
 DEFAULTS: Config = {
     "apns.keyFile": "", "apns.keyId": "", "apns.teamId": "", "apns.topic": "", "apns.url": "",

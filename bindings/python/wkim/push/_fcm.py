@@ -1,7 +1,5 @@
 """FCM, through firebase-admin."""
 # mypy: disable-error-code="import-not-found,import-untyped"
-from __future__ import annotations
-
 import asyncio
 import json
 import uuid

@@ -1,7 +1,5 @@
 """Reads private keys in the forms that tools print and that secret stores leave behind."""
 # mypy: disable-error-code="import-not-found,import-untyped"
-from __future__ import annotations
-
 import base64
 import re
 from typing import Any

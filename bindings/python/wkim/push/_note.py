@@ -1,12 +1,11 @@
 """What a notification shows."""
-from __future__ import annotations
-
 import base64
 import hashlib
 import json
 import time
+from collections.abc import Callable
 from dataclasses import dataclass, replace
-from typing import Any, Callable, NamedTuple
+from typing import Any, NamedTuple
 
 from ._config import Config
 from ._provider import Json, Rejected

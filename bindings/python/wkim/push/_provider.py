@@ -1,16 +1,13 @@
 """What the providers share.  A send that raises anything but Gone or Rejected is retried."""
-from __future__ import annotations
-
 import email.utils
 import time
 from collections.abc import Mapping
 from http import HTTPStatus
-from typing import TYPE_CHECKING, Any, Protocol
+from typing import Any, Protocol
 
-if TYPE_CHECKING:
-    from ._note import Note
+lazy from ._note import Note  # _note imports this module
 
-Json = dict[str, Any]
+type Json = dict[str, Any]
 TIMEOUT_S = 10
 CONCURRENCY = 32  # requests to each provider
 THROTTLED_S = 60

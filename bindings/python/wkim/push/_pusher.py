@@ -1,7 +1,5 @@
 """Tries each device of an event once, and retries failures in the background."""
 # mypy: disable-error-code="import-not-found,import-untyped"
-from __future__ import annotations
-
 import asyncio
 import base64
 import contextlib
@@ -12,8 +10,8 @@ import logging
 import random
 import time
 from collections import Counter, OrderedDict
-from collections.abc import Awaitable, Mapping
-from typing import Any, Callable
+from collections.abc import Awaitable, Callable, Mapping
+from typing import Any
 
 from .._async_push import PushRegistry
 from .._hooks import Push
@@ -23,6 +21,12 @@ from ._provider import CONCURRENCY, TIMEOUT_S, Gone, Json, Later, Provider, Reje
 from ._source import Embedded, Source
 from ._watch import Watcher
 
+# The package works without its extra, and loads only the providers in use.
+lazy import aiohttp
+lazy from ._apns import Apns
+lazy from ._fcm import Fcm
+lazy from ._web import Web
+
 LOGGER = logging.getLogger("wkim.push")
 WAITING_MAX = 10_000  # first tries
 RETRIES_MAX, RETRY_BYTES_MAX = 10_000, 64 << 20
@@ -31,8 +35,8 @@ TRIES_MAX, BACKOFF_S, RETRY_FOR_S = 5, 10, 3600
 STALE_S = 30  # a first try that has waited this long is checked like a retry
 COUNT_S = 3  # for a chat's unread count; then the notification goes without
 
-Unregister = Callable[[str, str, int], Awaitable[object]]  # uid, device_id, registered_ms
-Attempt = Callable[[bool], Awaitable[str]]  # is told whether to ask the node first, and returns the result to count
+type Unregister = Callable[[str, str, int], Awaitable[object]]  # uid, device_id, registered_ms
+type Attempt = Callable[[bool], Awaitable[str]]  # is told whether to ask the node first, and returns the result to count
 
 
 class Overloaded(Exception):
@@ -71,8 +75,6 @@ class Pusher:
         self._watching: set[asyncio.Task[None]] = set()
 
     async def __aenter__(self) -> Pusher:
-        import aiohttp  # here and below: the package works without its extra, and loads only the providers in use
-
         config = self._config
         async with contextlib.AsyncExitStack() as stack:
             session = await stack.enter_async_context(aiohttp.ClientSession(
@@ -232,12 +234,9 @@ class Pusher:
 
 def _open(provider: str, config: _config.Config, session: Any, tokens: dict[tuple[str, ...], Any]) -> Provider:
     if provider == "apns":
-        from ._apns import Apns
         return Apns(config, tokens)
     if provider == "fcm":
-        from ._fcm import Fcm
         return Fcm(config)
-    from ._web import Web
     return Web(config, session)
 
 

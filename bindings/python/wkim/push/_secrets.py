@@ -1,6 +1,4 @@
 """Finds secrets of push.yaml that a deployment left unfilled.  The library judges them, as it does a node's."""
-from __future__ import annotations
-
 import contextlib
 from collections.abc import Mapping
 from typing import Any

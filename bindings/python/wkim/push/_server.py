@@ -1,7 +1,5 @@
 """Receives msg.push from the nodes by HTTP."""
 # mypy: disable-error-code="import-not-found,import-untyped"
-from __future__ import annotations
-
 import asyncio
 import hmac
 import json

@@ -1,7 +1,5 @@
 """Asks a node what has changed since it selected a device."""
 # mypy: disable-error-code="import-not-found,import-untyped"
-from __future__ import annotations
-
 import abc
 import base64
 import dataclasses

@@ -1,15 +1,12 @@
 """Follows the notifications that were sent, to lower badges after a read and to withdraw recalled messages.
 
 It polls.  The change feed has read receipts but not the conversations' read positions, and begins with a full copy."""
-from __future__ import annotations
-
 import asyncio
 import dataclasses
 import logging
 import time
 from collections import OrderedDict
-from collections.abc import Awaitable, Hashable, Iterator
-from typing import Callable, Optional
+from collections.abc import Awaitable, Callable, Hashable, Iterator
 
 from ._config import Config
 from ._note import PERSON, TTL_S, Note
@@ -23,8 +20,8 @@ WEB_FLAG = 1
 WORKERS, SEQS_MAX = 8, 100
 
 # Sends the note, or with True only the badge.  Returns the seconds until the next try, or 0 if there is none.
-Amend = Callable[[Source, Json, Note, bool], Awaitable[float]]
-Entries = dict[Hashable, tuple[Json, Note]]
+type Amend = Callable[[Source, Json, Note, bool], Awaitable[float]]
+type Entries = dict[Hashable, tuple[Json, Note]]
 
 
 def _is_browser(device: Json) -> bool:
@@ -127,7 +124,7 @@ class Watcher:
     async def _check_recalls(self, watch: _Watch) -> None:
         before = dict(watch.entries)
         first, note = next(iter(before.values()))
-        seqs, present = sorted({note.seq for _, note in before.values()}), dict[int, Optional[bytes]]()
+        seqs, present = sorted({note.seq for _, note in before.values()}), dict[int, bytes | None]()
         for at in range(0, len(seqs), SEQS_MAX):
             present.update(await watch.source.payloads(first["uid"], note.chat, seqs[at:at + SEQS_MAX], False))
         if len(present) < len(seqs):

@@ -1,7 +1,5 @@
 """Web Push.  pywebpush encrypts and py-vapid signs; the request is made here, as theirs follows redirects."""
 # mypy: disable-error-code="import-not-found,import-untyped"
-from __future__ import annotations
-
 import contextlib
 import fnmatch
 import functools

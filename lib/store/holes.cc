@@ -81,6 +81,7 @@ Frees probe(const std::string &path)
     const Scratch file(path);
     std::vector<uint32_t> noise(PROBE_BYTES / sizeof(uint32_t)); // which no compression shrinks
 
+    // NOLINTNEXTLINE(bugprone-random-generator-seed): the noise may be the same each time
     std::generate(noise.begin(), noise.end(), std::mt19937());
     if (write(file.fd, noise.data(), PROBE_BYTES) != PROBE_BYTES || fsync(file.fd) != 0)
         return Frees::NOTHING;

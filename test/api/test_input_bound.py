@@ -52,18 +52,20 @@ class SmallNode(unittest.TestCase):
                 "--size", str(size), "--warmup", "0", "--duration", str(seconds), "--drain", "200", "--no-encrypt", "--quiet"]
 
     def burst(self, listener, senders, window, size):
-        """The machine's speed decides how much is refused, and whether receivers lag until they are closed. Nothing else may go wrong."""
+        """The machine's speed decides how much is refused, and whether a receiver lags until it is closed and has to sync.
+        Every connection that stays open gets all of its messages."""
         path = self.server.root / "report.json"
-        # The priority keeps closes rare. After one, the load waits to its limit for the missing deliveries.
+        # The priority keeps closes rare.
         done = subprocess.run(["nice", "-n", "-20", *self.load(listener, senders, window, size, 0.5), "--json", path],
                               capture_output=True, text=True, timeout=900, check=False)
         self.assertTrue(self.server.alive(), "the kernel has killed the node")
         report, overloaded = json.loads(path.read_text()), self.metric(OVERLOADED)
         closed = self.metric('wkim_rate_limited_total{.*scope="clients"}')
-        self.assertLessEqual(set(report["failures"]), {"REFUSED", *(["CLOSED", "MISSING_RECV"] if closed else [])}, done.stdout + done.stderr)
-        self.assertEqual(report["failures"].get("CLOSED", {"count": 0})["count"], closed)
+        expected = {"REFUSED": overloaded, "CLOSED": closed, "MISSING_RECV": report["missing_on_closed"]}
+        self.assertEqual({kind: failure["count"] for kind, failure in report["failures"].items()},
+                         {kind: count for kind, count in expected.items() if count}, done.stdout + done.stderr)
         self.assertEqual(report["refused"], {"22": overloaded} if overloaded else {})
-        self.assertEqual(report["received"] + report["failures"].get("MISSING_RECV", {"count": 0})["count"], report["sent"] - overloaded)
+        self.assertEqual(report["received"] + report["missing_on_closed"], report["sent"] - overloaded)
         self.assertGreaterEqual(report["received"], senders)
         self.assertLessEqual(self.metric('wkim_memory_bytes{.*area="log_cache"}'), (MEMORY_MIB << 20) // 16)
 

@@ -63,6 +63,9 @@ static void accepted(struct worker *w, struct conn *c, struct sender *s, const w
     struct load *l = w->load;
 
     COUNT(w->counters.expected, s->deliveries);
+    atomic_fetch_add_explicit(&s->channel->accepted, 1, memory_order_relaxed);
+    if (s->own)
+        COUNT(s->own->has, 1);
     if (p->message_id == 0)
         load_fail(l, FAIL_PROTOCOL, "%s: SENDACK without message_id", c->uid);
     if ((p->message_seq == 0) == l->options.persist)
@@ -226,6 +229,7 @@ static void on_recv(struct worker *w, struct conn *c, const wkim_packet *p)
                   c->uid, (int)p->channel_id.n, (const char *)p->channel_id.p, st.sender);
         return;
     }
+    COUNT(v->has, 1);
     check_number(l, c, v, p, &st);
     uint64_t took = w->now_us > st.intended_us ? w->now_us - st.intended_us : 0;
     if (in_window(l, st.intended_us))

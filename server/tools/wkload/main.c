@@ -138,6 +138,22 @@ static void owed(struct load *l, enum fail kind, uint64_t more, uint64_t less, c
     load_fail_times(l, kind, more - less);
 }
 
+/* The deliveries that cannot come any more, because their connections have ended. */
+static uint64_t missing_on_closed(const struct load *l)
+{
+    uint64_t missing = 0;
+
+    for (uint32_t i = 0; i < l->n_views; i++) {
+        const struct view *v = &l->views[i];
+        if (!atomic_load(&v->closed))
+            continue;
+        const uint64_t due = COUNTED(v->channel->accepted), has = COUNTED(v->has);
+        if (due > has)
+            missing += due - has;
+    }
+    return missing;
+}
+
 /* Wait for what is still on its way; whatever misses then is a failure.  Returns the seconds. */
 static double drain(struct load *l)
 {
@@ -148,7 +164,8 @@ static double drain(struct load *l)
 
     for (;;) {
         sum_up(l, &t);
-        const bool complete = exact ? t.received >= t.expected : t.ready == l->n_conns;
+        const uint64_t lost = t.ready < l->n_conns ? missing_on_closed(l) : 0;
+        const bool complete = exact ? t.received + lost >= t.expected : t.ready == l->n_conns;
         if ((t.in_flight == 0 && complete) || load_now_us() >= limit)
             break;
         nap_until(load_now_us() + 5000);
@@ -182,6 +199,8 @@ static void run(struct load *l, struct outcome *o)
     o->own_cpu_s = sample_own_cpu_s() - own;
     o->window_s = (double)(l->end_us - l->warm_us) / 1e6;
     o->drain_s = drain(l);
+    if (!l->options.churn)
+        o->missing_on_closed = missing_on_closed(l);
 }
 
 static void stop(struct load *l, struct outcome *o)

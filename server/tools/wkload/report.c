@@ -250,6 +250,7 @@ int report_json(const struct load *l, const struct outcome *o, const char *path)
             (unsigned long long)o->verified, (unsigned long long)o->connects,
             (unsigned long long)o->acked_window, (unsigned long long)o->received_window,
             (unsigned long long)o->connects_window);
+    fprintf(f, ",\n  \"missing_on_closed\": %llu", (unsigned long long)o->missing_on_closed);
     fprintf(f, ",\n  \"acks_per_s\": %.1f, \"deliveries_per_s\": %.1f, \"logins_per_s\": %.1f",
             per((double)o->acked_window, o->window_s), per((double)o->received_window, o->window_s),
             per((double)o->connects_window, o->window_s));

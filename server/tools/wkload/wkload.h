@@ -88,6 +88,7 @@ struct channel {
     uint32_t id_n, index;
     uint32_t online; /* connections that receive its messages */
     uint32_t senders;
+    _Atomic uint64_t accepted; /* by the server; the workers of all its senders add to it */
 };
 
 /* One channel as one connection sees it. */
@@ -97,6 +98,8 @@ struct view {
     uint32_t *counters; /* last counter of each sender (no-persist runs); owned */
     bool sends;         /* this connection also sends to the channel */
     bool starts_anywhere; /* a viewer before its first message */
+    _Atomic bool closed;  /* its connection has ended */
+    _Atomic uint64_t has; /* messages that it received, and its own that were accepted */
 };
 
 struct sender {
@@ -323,6 +326,7 @@ struct outcome {
     double login_s, window_s, drain_s, total_s, own_cpu_s;
     uint64_t sent, acked, received, expected, acked_window, received_window, connects,
         connects_window, pings, pongs, verified;
+    uint64_t missing_on_closed; /* the missing deliveries that were due to closed connections */
     struct histogram ack, recv, lateness, connect;
 };
 void report_text(const struct load *l, const struct outcome *o, FILE *f);

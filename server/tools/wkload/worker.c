@@ -63,7 +63,8 @@ void worker_logged_in(struct worker *w, struct conn *c)
 
 void worker_lost(struct worker *w, struct conn *c, uint8_t was)
 {
-    (void)c;
+    for (uint32_t i = 0; i < c->n_views; i++)
+        atomic_store(&c->views[i].closed, true);
     if (was >= CONN_CONNECTING && was < CONN_READY)
         w->logging_in--;
     else if (was == CONN_READY)

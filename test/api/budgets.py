@@ -137,14 +137,3 @@ class Budgets:
         self.assertEqual(self.reasons([(ann, "room", GROUP, 0)] * 5), [OK] * 5)
         srv.wait_for(lambda: self.reasons([(eve[0], "room", GROUP, 0)]) == [OK])
         self.check_system_accounts()
-
-    def test_a_busy_user_meets_no_budget(self):
-        """With the values of `init`: a queue of messages after being offline, many new contacts, an album and videos."""
-        self.start({"limits": {"sendPerSecond": 50, "sendPerSecondPerUser": 100}, "clients": {"newChatsPerHour": 30},
-                    "files": {"bytesPerDay": 1024 * MIB}})
-        phone, desktop = self.login("ann", 2)
-        sends = [(c, f"contact{i % 25}", PERSON, UNSTORED if i < 25 else 0) for i in range(50) for c in (phone, desktop)]
-        self.assertEqual(self.reasons(sends), [OK] * 100)
-        ann = Caller(self.server, "ann", flag=2)
-        for size in [4 * MIB] * 50 + [100 * MIB] * 5:
-            ann.ok("/file/upload", size=size, content_type="a/b", **to("contact0"))

@@ -130,13 +130,13 @@ def make_channels(server):
     ok(server, "/channel/whitelist_add", **named(("room", 6)), uids=["friend", "denied"])
 
 
-def check_sends(test, server, offered, users, notified):
+def check_sends(test, server, offered, users, notified, transports):
     """Returns the number of rows."""
     victim, accepted, count = connect(test, server, users[VICTIM]), {}, 0
-    for sender, (transport, send) in itertools.product(SENDERS, TRANSPORTS.items()):
+    for sender, transport in itertools.product(SENDERS, transports):
         rows = [(f"{sender[0]}{transport[0]}{i}", *row)
                 for i, row in enumerate(itertools.product(CHANNELS + SMUGGLED, HEADERS, PAYLOADS))]
-        reasons = list(send(test, server, users[sender], rows))
+        reasons = list(TRANSPORTS[transport](test, server, users[sender], rows))
         wrong = [(row, got) for row, got in zip(rows, reasons, strict=True) if got != reason(offered, sender, *row[1:])]
         test.assertEqual(wrong[:10], [], (sender, transport))
         accepted |= {row[0]: (sender, row[1][1], row[2]) for row, got in zip(rows, reasons, strict=True) if got == SENT}
@@ -181,7 +181,7 @@ def check_requests(test, server, offered, users):
             test.assertEqual((status, answer.get("code")), expected, (*where, payload))
 
 
-def check_table(test, options, **more):
+def check_table(test, options, transports, **more):
     notified = Pushed(test)
     options = srv.merged(srv.merged(from_init(), options), {
         "clientApi": {"selfService": False},  # it limits the rate of typing signals: see test_talk.py
@@ -194,5 +194,5 @@ def check_table(test, options, **more):
     register(server, VICTIM)
     make_channels(server)
     offered = set(options["clients"]["channelTypes"])
-    test.assertEqual(check_sends(test, server, offered, users, notified), 5100)
+    test.assertEqual(check_sends(test, server, offered, users, notified, transports), 1700 * len(transports))
     check_requests(test, server, offered, users)

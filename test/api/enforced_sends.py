@@ -1,7 +1,6 @@
-"""A send with `enforce` gets the verdict of a client's SEND.  The same tests run on one node and on a cluster."""
+"""A send with `enforce` gets the verdict of a client's SEND.  These tests need several slots, so they also run on a cluster."""
 import base64
 import contextlib
-import itertools
 import json
 
 import client_rules as rules
@@ -58,15 +57,6 @@ def repeat(server, way, uid, channel, number, text):
 
 class EnforcedSends:
     """Mix-in for a TestCase whose `start(**options)` sets self.server."""
-
-    def test_enforced_sends_meet_lists_bans_and_client_rules(self):
-        self.start(tokenAuthOn=True, clients={"channelTypes": rules.TYPES}, customerService={"visitorsOn": True})
-        rules.make_channels(self.server)
-        contents = [(0, TEXT), (rules.SYNC_ONCE, TEXT), (rules.NO_PERSIST, rules.TYPING), (0, '{"type":1000}')]
-        for uid, channel, (flags, payload) in itertools.product(rules.SENDERS, rules.CHANNELS, contents):
-            self.assertEqual(send(self.server, uid, channel, payload, flags),
-                             rules.reason(rules.TYPES, uid, channel, flags, payload), (uid, channel, flags, payload))
-        self.assertEqual([send(self.server, "guest___vstr", BEN, "x" * size) for size in (1, 200000)], [SENT, NOT_ALLOWED])
 
     def test_enforced_sends_meet_people_budgets_and_moderation(self):
         def respond(_path, _headers, body):

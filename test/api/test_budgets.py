@@ -3,7 +3,8 @@
 import unittest
 
 import server as srv
-from budgets import CHATS, NOT_ALLOWED, OK, PERSON, Budgets
+from budgets import CHATS, MIB, NOT_ALLOWED, OK, PERSON, UNSTORED, Budgets, to
+from client_api import Caller
 from test_datasource import Source
 
 
@@ -15,6 +16,17 @@ class OneNode(Budgets, srv.Running, unittest.TestCase):
             self.assertEqual(self.first(eve, f"victim{i}"), [OK if i < CHATS else NOT_ALLOWED])
             self.assertEqual(self.first(other, *"abcd"), [OK] * 4)
             eve.close()
+
+    def test_a_busy_user_meets_no_budget(self):
+        """With the values of `init`: a queue of messages after being offline, many new contacts, an album and videos."""
+        self.start({"limits": {"sendPerSecond": 50, "sendPerSecondPerUser": 100}, "clients": {"newChatsPerHour": 30},
+                    "files": {"bytesPerDay": 1024 * MIB}})
+        phone, desktop = self.login("ann", 2)
+        sends = [(c, f"contact{i % 25}", PERSON, UNSTORED if i < 25 else 0) for i in range(50) for c in (phone, desktop)]
+        self.assertEqual(self.reasons(sends), [OK] * 100)
+        ann = Caller(self.server, "ann", flag=2)
+        for size in [4 * MIB] * 50 + [100 * MIB] * 5:
+            ann.ok("/file/upload", size=size, content_type="a/b", **to("contact0"))
 
     def test_a_budget_refills(self):
         self.start({"clients": {"newChatsPerHour": 1800}})      # one in two seconds

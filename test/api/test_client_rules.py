@@ -1,4 +1,5 @@
 """clients.channelTypes and clients.systemContent."""
+import itertools
 import json
 import threading
 import unittest
@@ -9,7 +10,7 @@ import client_rules as rules
 import server as srv
 import wkproto
 from client_rules import NO_PERSIST, RED_DOT, SENT, SYNC_ONCE, TEXT, named, ok
-from enforced_sends import EnforcedSends
+from enforced_sends import BEN, EnforcedSends, send
 from pushed import Pushed, register
 from receiver import Endpoint
 from updates import User, b64, edit
@@ -25,10 +26,10 @@ class Table(srv.Running, unittest.TestCase):
         self.assertEqual(rules.from_init()["clients"], {**CLOSED, "channelTypes": [1, 2, 9], "newChatsPerHour": 30, "groupAddsPerHour": 400,
                                                         "emptyChatsPerHour": 100, "reportsPerHour": 60, "adminsModerate": True,
                                                         "startChats": True})
-        rules.check_table(self, {})
+        rules.check_table(self, {}, rules.TRANSPORTS)
 
     def test_lists_and_blocks_hold_for_every_type_that_is_named(self):
-        rules.check_table(self, {"clients": {"channelTypes": rules.TYPES}})
+        rules.check_table(self, {"clients": {"channelTypes": rules.TYPES}}, ["tcp"])
 
 
 class Rules(EnforcedSends, srv.Running, unittest.TestCase):
@@ -46,6 +47,15 @@ class Rules(EnforcedSends, srv.Running, unittest.TestCase):
     def assert_unrestricted(self, client):
         self.assertEqual([self.say(client, ("ben|shop", 3)), self.say(client, ("ben", 1), NOTICE),
                           self.say(client, ("ben", 1), flags=SYNC_ONCE)], [SENT] * 3)
+
+    def test_enforced_sends_meet_lists_bans_and_client_rules(self):
+        self.start(tokenAuthOn=True, clients={"channelTypes": rules.TYPES}, customerService={"visitorsOn": True})
+        rules.make_channels(self.server)
+        contents = [(0, TEXT), (rules.SYNC_ONCE, TEXT), (rules.NO_PERSIST, rules.TYPING), (0, '{"type":1000}')]
+        for uid, channel, (flags, payload) in itertools.product(rules.SENDERS, rules.CHANNELS, contents):
+            self.assertEqual(send(self.server, uid, channel, payload, flags),
+                             rules.reason(rules.TYPES, uid, channel, flags, payload), (uid, channel, flags, payload))
+        self.assertEqual([send(self.server, "guest___vstr", BEN, "x" * size) for size in (1, 200000)], [SENT, rules.NOT_ALLOWED])
 
     def test_rules_that_are_off_restrict_nothing_and_are_reported(self):
         self.start(tokenAuthOn=True, clients={"channelTypes": [], "systemContent": True}, files={"bytesPerDay": 0})

@@ -2,7 +2,6 @@
 import unittest
 
 import test_calls
-import test_http_v2 as recorded
 import test_scenarios as played
 import three
 
@@ -19,7 +18,7 @@ class Transcript(test_calls.Transcript):
         return super().ask(request)
 
 
-class Recorded(three.Running, recorded.Recorded):
+class Recorded(test_calls.Recorded):
     """A node goes between two calls: none after that fails."""
     transcript = Transcript
 

@@ -29,6 +29,7 @@ class Transcript(recorded.Transcript):
 class Recorded(three.Running, recorded.Recorded):
     """The recorded transcripts of test/api."""
     transcript = Transcript
+    test_with_manager_token = None      # The node that is asked checks the token by itself.
 
 
 class Play(played.Play):

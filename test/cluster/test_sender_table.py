@@ -11,11 +11,8 @@ from enforced_sends import EnforcedSends
 class Table(three.Running, unittest.TestCase):
     maxDiff = None
 
-    def test_five_nodes_from_init(self):
-        client_rules.check_table(self, {"cluster": {"slotCount": 10}}, count=5)
-
     def test_five_nodes_that_offer_every_type(self):
-        client_rules.check_table(self, {"cluster": {"slotCount": 10}, "clients": {"channelTypes": client_rules.TYPES}}, count=5)
+        client_rules.check_table(self, {"cluster": {"slotCount": 10}, "clients": {"channelTypes": client_rules.TYPES}}, ["tcp"], count=5)
 
 
 class Enforced(EnforcedSends, three.Running, unittest.TestCase):

@@ -35,7 +35,8 @@ STATES = {
     "blocked peer": State(ALL, False, False),
 }
 # While clients.channelTypes is empty, everybody who is not denied may write to an info channel.
-WITH_ANY_TYPE = {**STATES, "subscriber of an info channel": State(ALL, True, True),
+WITH_ANY_TYPE = {**{state: STATES[state] for state in ("stranger", "blocked peer", "denied in an info channel")},
+                 "subscriber of an info channel": State(ALL, True, True),
                  "stranger in an info channel": State(NOTHING, True, False),
                  "stranger in an open info channel": State(ALL, True, True)}
 

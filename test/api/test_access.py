@@ -4,7 +4,7 @@ import tarfile
 import unittest
 
 import server as srv
-from access import ALL, SEARCH, WITH_ANY_TYPE, Reader, check_table, data_source, seqs, text
+from access import ALL, SEARCH, STATES, WITH_ANY_TYPE, Reader, check_table, data_source, seqs, text
 from updates import ROOM
 
 OPTIONS = {"search": {"on": True}, "cluster": {"slotCount": 4}, "message": {"revokeWindow": "1h"}}
@@ -46,7 +46,10 @@ class Access(srv.Running, unittest.TestCase):
         check_table(self, self.start(datasource=options), lists, large=1)
 
     def test_a_data_source_that_has_only_system_accounts(self):
-        check_table(self, self.start(datasource={**data_source(self)[0], "membersOn": False}))
+        """One state for each stored list and each flag of a user, which the source must leave in force."""
+        states = "member", "joined late", "stranger", "denied", "not on the allow list", "muted", "banned", "blocked peer"
+        check_table(self, self.start(datasource={**data_source(self)[0], "membersOn": False}),
+                    states={state: STATES[state] for state in states})
 
     def test_a_silent_data_source_grants_and_refuses_nothing(self):
         ann = Reader(self.start(datasource=data_source(self)[0]), "ann", channel_id="unanswered", channel_type=2)

@@ -1,4 +1,4 @@
-"""Signed URLs: names, stability, forms of the endpoint, credentials and late joiners, for a bucket and a folder.
+"""Signed URLs: names and stability for a bucket and a folder; late joiners, forms of the endpoint and credentials for a bucket.
 No request goes to a bucket."""
 import calendar
 import email.message
@@ -81,6 +81,11 @@ class Attachments(srv.Running):
         file = upload(ann)["file_id"]
         srv.eventually(lambda: self.assertEqual(link(ann, file), link(bob, file)))
 
+
+class Bucket(Attachments, unittest.TestCase):
+    def files(self, **s3):
+        return {"s3": {**FILES["s3"], **s3}}
+
     def test_a_late_joiner_gets_no_link_to_the_file_of_a_hidden_message(self):
         self.check_late_joiner(lambda user: upload(user)["file_id"])
 
@@ -135,11 +140,6 @@ class Attachments(srv.Running):
         ann.ok("/channel/subscriber_add", subscribers=["cleo"])
         cleo.ok("/file/links", file_ids=[file] * 50)
         self.assertEqual(cleo.refusal("/file/links", file_ids=[file] * 100), HIDDEN)
-
-
-class Bucket(Attachments, unittest.TestCase):
-    def files(self, **s3):
-        return {"s3": {**FILES["s3"], **s3}}
 
     def test_a_doubtful_endpoint_is_reported(self):
         for s3, refused, text in (({"publicUrl": "https://chat.s3.example.com"}, False, "pathStyle: false"),

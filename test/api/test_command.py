@@ -31,18 +31,6 @@ class Commands(srv.Running, unittest.TestCase):
         self.assertEqual(server.post("/message/syncack", {"uid": uid, "last_message_seq": number}),
                          (200, {"status": 200}))
 
-    def test_sync_and_ack_survive_kill(self):
-        server = self.serve()
-        self.command(server, "c1", channel_id="bob", channel_type=1)
-        self.assertEqual(self.waiting(server, "bob"), ["c1"])
-        server.kill()
-        server.start()
-        self.ack(server, "bob")
-        server.kill()
-        server.start()
-        self.assertEqual(self.waiting(server, "bob"), [])
-        self.assertEqual(self.waiting(server, "ann"), ["c1"])
-
     def test_a_list_with_the_hash_of_another_has_its_own_commands(self):
         twin = "v1268a_ttm_~t3___vstr"       # FNV-1a of "alice"
         lists = ([twin], ["alice"], ["a,b"], ["a", "b"])

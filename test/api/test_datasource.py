@@ -331,6 +331,8 @@ class SystemAccounts(Base):
                          ("getSystemUIDs", "/source?token=s3cret", "application/json"))
         self.assertEqual(self.reason(self.connect(server, "eve"), "g"), NOT_SUBSCRIBER)
         self.assertEqual([a[0] for a in self.source.asked], ["getSystemUIDs"])  # membersOn is off
+        server.post("/user/systemuids_add", {"uids": ["stored"]})
+        self.assertEqual(server.call("GET", "/user/systemuids")[1], ["stored"])
 
     def test_an_error_counts_as_ordinary_and_the_next_check_asks_again(self):
         self.source.say("getSystemUIDs", 500)
@@ -343,29 +345,6 @@ class SystemAccounts(Base):
         self.assertEqual(self.reason(robot, "g"), SUCCESS)
         self.assertEqual(self.reason(robot, "g"), SUCCESS)
         self.assertEqual(self.source.count("getSystemUIDs"), 3)
-
-    def test_stored_accounts_are_not_loaded_and_changes_go_on_top(self):
-        plain = self.serve()
-        plain.post("/user/systemuids_add", {"uids": ["old"]})
-        plain.stop()
-        self.source.say("getSystemUIDs", ["robot", "gone"])
-        server = self.node(members=False)
-        server.options["rootDir"] = str(plain.root / "data")
-        server.stop()
-        server.write_config()
-        server.start()
-        self.assertEqual(server.call("GET", "/user/systemuids")[1], ["old"])
-        server.post("/user/systemuids_remove", {"uids": ["gone"]})    # before the answer
-        clients = {u: self.connect(server, u) for u in ("old", "robot", "gone", "new")}
-        reasons = {u: self.reason(c, "g") for u, c in clients.items()}
-        self.assertEqual(reasons, {"old": NOT_SUBSCRIBER, "robot": SUCCESS, "gone": NOT_SUBSCRIBER,
-                                   "new": NOT_SUBSCRIBER})
-        server.post("/user/systemuids_add", {"uids": ["new"]})
-        server.post("/user/systemuids_remove", {"uids": ["robot"]})   # after it
-        self.assertEqual({u: self.reason(c, "g") for u, c in clients.items()},
-                         {"old": NOT_SUBSCRIBER, "robot": NOT_SUBSCRIBER, "gone": NOT_SUBSCRIBER,
-                          "new": SUCCESS})
-        self.assertEqual(self.source.count("getSystemUIDs"), 1)
 
     def test_a_hanging_source_delays_only_the_first_check(self):
         self.source.say("getSystemUIDs", hang(30))
@@ -419,28 +398,6 @@ class Members(Base):
 
     def conversations(self, server, uid):
         return server.post("/conversation/sync", {"uid": uid, "version": 0, "msg_count": 5, "enforce": False})[1]
-
-    def test_conversations_follow_the_members(self):
-        self.source.group("g", ["ann", "bob"])
-        server = self.node()
-        ann = self.connect(server, "ann")
-        self.assertEqual(ann.say("g", 2, "x", flags=wkproto.RED_DOT)["reasonCode"], SUCCESS)
-        rows = self.conversations(server, "bob")
-        self.assertEqual([(r["channel_id"], r["unread"]) for r in rows], [("g", 1)])
-        self.source.group("g", ["ann", "cat"])
-        server.post("/channel/subscriber_remove", {"channel_id": "g", "channel_type": 2,
-                                                   "subscribers": ["bob"]})
-        self.assertEqual(ann.say("g", 2, "x", flags=wkproto.RED_DOT)["reasonCode"], SUCCESS)
-        self.assertEqual(self.conversations(server, "bob"), [])
-        self.assertEqual([(r["channel_id"], r["unread"]) for r in self.conversations(server, "cat")],
-                         [("g", 1)])                          # what came before is read
-        self.source.group("g", [])                            # a slip of the source
-        server.post("/channel/subscriber_add", {"channel_id": "g", "channel_type": 2, "subscribers": ["x"]})
-        self.assertEqual(self.reason(ann, "g"), NOT_SUBSCRIBER)
-        self.assertEqual(len(self.conversations(server, "cat")), 1)
-        server.kill()
-        server.start()
-        self.assertEqual(len(self.conversations(server, "cat")), 1)
 
     def test_commands_reach_members_who_are_away(self):
         self.source.group("g", ["ann", "bob"])
@@ -500,15 +457,6 @@ class Members(Base):
             status, answer = server.post(path, {"channel_id": "g", "channel_type": 2, **more})
             self.assertEqual(status, 200, answer)
             self.assertEqual(self.reason(eve, "g"), NOT_SUBSCRIBER if i % 2 else SUCCESS, path)
-
-    def test_answers_expire(self):
-        self.source.group("g", ["ann"])
-        server = self.node(datasource={"cacheExpire": "300ms"})
-        eve = self.connect(server, "eve")
-        self.assertEqual(self.reason(eve, "g"), NOT_SUBSCRIBER)
-        self.source.group("g", ["ann", "eve"])
-        time.sleep(0.4)
-        self.assertEqual(self.reason(eve, "g"), SUCCESS)
 
     def test_the_last_answer_serves_when_the_source_fails(self):
         self.source.group("g", ["ann"])

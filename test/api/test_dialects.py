@@ -37,7 +37,7 @@ REMOVED = """0.3 0.4 0.5 0.6 plainSync noSdkCommands keepPushDevices exactLinkEx
     uncheckedOwnCalls nullLoginUid noVisitors managerNeedsToken refuseWhileImpaired streamLife uniformRules shortRoomMessages
     visitorsReadRooms roomUpdates uncheckedSend503 finalOverBudget keepFlags checkedProfiles checkedEventUser checkedFields
     checkedOwnCalls"""
-SENT, BAD_TOKEN, NOT_ALLOWED, TOO_MANY, BAD_TYPE = 1, 2, 11, 22, 23
+SENT, NOT_ALLOWED, TOO_MANY, BAD_TYPE = 1, 11, 22, 23
 
 
 class Settings(unittest.TestCase):
@@ -137,17 +137,6 @@ class Behaviour(Node):
             eleventh = wkproto.Client(self.node.tcp, "ann", flag=1, token="secret", device="eleventh")
             self.addCleanup(eleventh.close)
             self.assertEqual([*reasons, eleventh.wait("CONNACK")["reasonCode"]], expected, compat)
-            self.node.stop()
-
-    def test_with_every_dialect_nobody_gets_in_without_a_token(self) -> None:
-        for compat in [], ["wukongim2"], DIALECTS:
-            self.start(*compat)
-            for uid in "ann", "eve", "____manager", "support___vstr":
-                self.login(uid, BAD_TOKEN, token="")
-            for headers in {"Origin": "https://elsewhere.example"}, {"X-Forwarded-For": "203.0.113.9"}:
-                status, answer = self.node.call("POST", "/user/token", {"uid": "ann", "token": "mine"}, headers)
-                self.assertEqual((status, "httpOpen" in str(answer)), (403, True), (compat, headers))
-            self.login("ann", token="secret")
             self.node.stop()
 
 

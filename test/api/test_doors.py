@@ -120,8 +120,10 @@ class Doors(Case):
     def test_nobody_signs_in_without_a_token_in_any_dialect(self):
         for compat in [], ["wukongim2"], ["wukongim3", "easySdk"]:
             server = self.serve({"compat": compat})
-            for uid in "ann", "____manager", "____system", "support___vstr":
+            self.assertEqual(server.post("/user/token", TOKEN)[0], 200)
+            for uid in "ann", "eve", "____manager", "____system", "support___vstr":
                 self.assertFalse(self.signs_in(server, uid), (compat, uid))
+            self.assertTrue(self.signs_in(server, "ann", "t"))
             self.assertEqual(self.reasons(server, "door_open"), [])
 
     def test_the_verdict_and_the_log_name_each_open_door(self):

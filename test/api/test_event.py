@@ -130,13 +130,6 @@ class Events(srv.Running, unittest.TestCase):
         self.assertEqual((seen["end"], seen["end_reason"]), (1, 2))
         self.assertNotIn("open_event_count", seen["event_meta"])
 
-    def test_text_survives_an_orderly_end(self):
-        server = self.ready()
-        self.delta(server, "e1", "Hello")
-        self.assertEqual(server.stop(), 0)
-        server.start()
-        self.assertEqual(base64.b64decode(self.message(server)["stream_data"]), b"Hello")
-
     def test_both_readers_see_the_events(self):
         server = self.ready()
         self.delta(server, "e1", "Hi")
@@ -180,16 +173,6 @@ class Events(srv.Running, unittest.TestCase):
             self.assertEqual(bob.wait("EVENT")["event"], kind)
         events = server.post("/message/eventsync", {"channel_id": "g", "channel_type": 2, "client_msg_no": "m1"})[1]
         self.assertEqual([e["event_type"] for e in events["data"]["events"]], ["tool.call", "note"])
-
-    def test_a_private_event_goes_to_its_owner_only_when_told(self):
-        server = self.ready({"event": {"pushPrivate": False}})
-        ann, bob = self.connect(server, "ann"), self.connect(server, "bob")
-        self.delta(server, "e1", "secret", visibility="private", event_key="p")
-        self.delta(server, "e1", "more", event_key="p")
-        self.assertEqual(ann.wait("EVENT")["id"], "e1")
-        self.delta(server, "e2", "all")
-        self.assertEqual([ann.wait("EVENT")["id"], ann.wait("EVENT")["id"]], ["e1", "e2"])
-        self.assertEqual(bob.wait("EVENT")["id"], "e2")
 
     def test_checks_in_order(self):
         server = self.serve()

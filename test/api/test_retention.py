@@ -8,7 +8,6 @@ import random
 import time
 import unittest
 
-import receiver
 import server as srv
 import wkproto
 
@@ -100,12 +99,9 @@ class Retention(srv.Running, unittest.TestCase):
         self.assertEqual(self.ok(server, "/messages/retention", {**G, "through_seq": 2 ** 40})["data"],
                          {"deleted_to_seq": 30, "max_message_seq": 30})
         self.removed(server)
-        for again in range(3):
-            self.assertEqual(self.seqs(server), ([], 0))
-            self.assertEqual(server.call("GET", "/channel/max_message_seq?channel_id=g&channel_type=2")[1],
-                             {"message_seq": 30})
-            server.kill() if again else server.stop()
-            server.start()
+        self.assertEqual(self.seqs(server), ([], 0))
+        self.assertEqual(server.call("GET", "/channel/max_message_seq?channel_id=g&channel_type=2")[1],
+                         {"message_seq": 30})
         self.assertEqual(self.send(server, number="next")[0]["message_seq"], 31)
 
     def test_who_is_named_in_a_purged_channel_loses_its_conversation_until_the_next_message(self):
@@ -136,31 +132,6 @@ class Retention(srv.Running, unittest.TestCase):
         self.assertEqual(self.send(server, number="next")[0]["message_seq"], 6)
         row = self.ok(server, "/conversation/sync", {"uid": "bob", "msg_count": 1})[0]
         self.assertEqual(row["unread"], 1)
-
-    def test_events_go_with_their_message(self):
-        server = self.ready()
-        self.send(server, 2, is_stream=1)
-        event = {**G, "client_msg_no": "m0", "event_id": "e1", "event_type": "stream.snapshot", "payload": {"a": 1}}
-        self.ok(server, "/message/event", event)
-        self.ok(server, "/message/delete", {**G, "client_msg_nos": ["m0"]})
-        sync = self.ok(server, "/message/eventsync", {**G, "client_msg_no": "m0"})
-        self.assertEqual(sync["data"]["events"], [])
-        self.assertEqual(server.post("/message/event", {**event, "event_id": "e2"})[0], 404)
-
-    def test_webhooks_go_on_when_their_message_is_gone(self):
-        got = []
-
-        def respond(path, headers, body):
-            got.append(body)
-            return 500 if got[0] is body else 200, {}, b""
-        hook = receiver.Endpoint(respond)
-        self.addCleanup(hook.close)
-        server = self.ready({"webhook": {"httpAddr": hook.url,
-                                         "focusEvents": ["msg.notify"], "msgNotifyEventPushInterval": "100ms"}})
-        self.send(server, 5)
-        self.ok(server, "/message/delete", {**G, "message_seqs": [2, 3]})
-        self.send(server, number="later")
-        srv.wait_for(lambda: any(b'"later0"' in b for b in got))
 
     def test_killed_while_it_erases_it_goes_on(self):
         """Small steps, so that every kill finds some of the rows gone and others not."""

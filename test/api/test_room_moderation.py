@@ -153,7 +153,7 @@ class Moderation(srv.Running, unittest.TestCase):
         show, uids = self.start(), sorted(["fan", *(f"viewer{i}" for i in range(20))])
         for uid in uids:
             show.mod.ok("/group/member", **STAGE, member=uid, mute_until=-1)
-        show.mod.ok("/group/settings", **STAGE, who_sends="admins")
+        show.mod.ok("/group/settings", **STAGE, who_sends="admins", slow_mode=7)
         before = show.state()
         self.server.kill()
         self.server.start()
@@ -164,6 +164,8 @@ class Moderation(srv.Running, unittest.TestCase):
             subprocess.run([srv.PROGRAM, *words, old.root / "bundle", "--config", server.config], check=True, capture_output=True, timeout=120)
         show.nodes = [self.server.start()]
         self.assertEqual(show.state(), before)
+        info = self.server.call("GET", "/room/info?channel_id=stage")[1]
+        self.assertEqual((info["open"], info["slow_mode"]), (1, 7))
         show.backend("/group/settings", login_uid="mod", who_sends="all")
         fan = wkproto.login(self.server.tcp, "fan", flag=1, token=show.fan.token)
         self.addCleanup(fan.close)

@@ -1,5 +1,4 @@
 """The HTTP API of live rooms, and their admins and mutes.  test_viewers.py has SUB and delivery."""
-import subprocess
 import unittest
 from typing import Any
 
@@ -216,19 +215,6 @@ class Rooms(srv.Running, unittest.TestCase):
             srv.wait_for(lambda: self.server.call("GET", "/manager/v1/user/erase?uid=eve", port="manager")[1]["finished_ms"], 60)
             self.assertEqual(self.say(self.connect("eve")), MUTED if keeps else SENT)
             self.assertEqual(self.eve.refusal("/group/member", **STAGE, member="bob", mute_until=-1), FORBIDDEN)
-
-    def test_a_bundle_has_the_settings_and_roles(self) -> None:
-        self.start()
-        self.ok("/channel", slow_mode=7)
-        self.ok("/group/member", member="ann", role="admin")
-        self.ok("/group/member", member="bob", mute_until=-1)
-        self.server.stop()
-        old, self.server = self.server, self.serve({"cluster": {"slotCount": 2}}, start=False)
-        for server, words in (old, ["export", "--out"]), (self.server, ["import"]):
-            subprocess.run([srv.PROGRAM, *words, old.root / "bundle", "--config", server.config], check=True, capture_output=True, timeout=120)
-        self.server.start()
-        self.assertEqual((self.settings(), self.say(self.connect("bob"))), ((1, 7), MUTED))
-        self.ok("/group/member", login_uid="ann", member="bob", mute_until=0)
 
     def test_an_import_opens_no_hidden_history(self) -> None:
         server = self.serve(start=False)

@@ -127,6 +127,7 @@ class LiveEvents(srv.Running, unittest.TestCase):
             self.bot.ok("/channel", subscribers=["bot", "ann"])
             self.open("answer")
             self.assertEqual(self.readers("answer", event_key="tool", visibility="private"), readers)
+            self.assertEqual([self.readers("answer", event_key="tool"), self.readers("answer")], [readers, {"ann", "bot"}])
 
     def test_a_lane_is_still_private_after_a_crash(self) -> None:
         self.start({"event": {"pushPrivate": False}}, "ann", "bot")

@@ -246,12 +246,9 @@ def check_empty_uid(scene):
     assert set(codes.values()) == {ErrorCode.EINVAL}, codes
 
 
-def play(scene):
-    check_healthy(scene)
-    if scene.programs[0].language == "c":
-        check_empty_uid(scene)
-    with concurrent.futures.ThreadPoolExecutor(6) as pool:
-        unmoderated, full, cut_off, leaderless, stopping, stopped = pool.map(Scene.fixtures, [scene] * 6)
+def play_outages(scene):
+    with concurrent.futures.ThreadPoolExecutor(4) as pool:
+        unmoderated, full, cut_off, leaderless = pool.map(Scene.fixtures, [scene] * 4)
     scene.moderating = False
     check("absent moderation", scene.run(unmoderated), MODERATED)
     scene.moderating = True
@@ -262,6 +259,17 @@ def play(scene):
         check("while the majority is lost", scene.run(cut_off), STORED)
         check("no majority", scene.run(leaderless), STORED)
     wait_until_healthy(scene)
+
+
+def play(scene):
+    check_healthy(scene)
+    language = scene.programs[0].language
+    if language == "c":
+        check_empty_uid(scene)
+    stopping, stopped = scene.fixtures(), scene.fixtures()
+    # Python and Go only pass the library's errors on, and meet these outages in the remote scene.  Embedded, they differ in how they stop.
+    if language in ("c", "cpp"):
+        play_outages(scene)
     scene.tell("run" if scene.remote else "stop", stopping)
     if scene.remote:
         scene.servers[0].stop()

@@ -4,7 +4,8 @@ leaves the files out.  To add a way, add a row to SAVES or to RETURNS.
 Each binding has a program in savers/: `PROGRAM ACTION CONFIG PLACE DATA_DIR FILES_DIR`, where PLACE is the backup or the bundle.  If
 its call has a result for the attachments, it prints "result: N files, place N", with the number of enum wkim_left_out.
 
-A way that leaves the files out meets only one way of the other side, in turn, unless LONG=1 is set."""
+The bindings call the same functions of the library, so only Python's ways are crossed fully with each other and the server's.  A way of
+Go or C++, and a way that leaves the files out, meets one way of the other side, in turn.  LONG=1 crosses them all."""
 import itertools
 import os
 import pathlib
@@ -80,7 +81,12 @@ def pairs() -> list[tuple[str, str]]:
     every = [(save, back) for save in SAVES for back in RETURNS if SAVES[save].kind == RETURNS[back].kind]
     if os.environ.get("LONG"):
         return every
-    chosen = [(save, back) for save, back in every if SAVES[save].has_files and RETURNS[back].has_files]
+    with_files = [(save, back) for save, back in every if SAVES[save].has_files and RETURNS[back].has_files]
+    once = [name for name, way in (SAVES | RETURNS).items() if way.has_files and name.startswith(("go ", "cpp "))]
+    chosen = [pair for pair in with_files if set(pair).isdisjoint(once)]
+    for turn, name in enumerate(once):
+        others = [pair for pair in with_files if set(pair).intersection(once) == {name}]
+        chosen.append(others[turn % len(others)])
     for turn, name in enumerate(name for name, way in (SAVES | RETURNS).items() if not way.has_files):
         others = [(save, back) for save, back in every if save == name or (back == name and SAVES[save].has_files)]
         chosen.append(others[turn % len(others)])

@@ -106,9 +106,7 @@ async def wrong_token(a, b):
 
 async def main():
     a, b = User("py-ann"), User("py-ben")
-    tests = [connects, person, group, heartbeats, refused]
-    if os.environ.get("SDK_TOKENS") == "true":
-        tests.append(wrong_token)
+    tests = [connects, person, group, heartbeats, refused, wrong_token]
     for test in tests:
         name = test.__name__.replace("_", " ")
         try:

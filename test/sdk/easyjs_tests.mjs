@@ -27,7 +27,7 @@ export async function connect(server, module, uid, level = 0) {
 }
 
 async function one(server, version, module) {
-  const tag = `easyjs-${version}${server.tokens ? '-tokens' : ''}`;
+  const tag = `easyjs-${version}`;
   const ann = await connect(server, module, `${tag}-ann`);
   const bob = await connect(server, module, `${tag}-bob`);
   const group = `${tag}-group`;

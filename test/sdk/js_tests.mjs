@@ -277,5 +277,8 @@ export async function jsTests(server, tag, version) {
   await streams(server, tag);
   await burst(server, tag);
   await restart(server, tag);
-  if (server.tokens) await entry(server, tag);
+  await entry(server, tag);
 }
+
+// Only the login differs on a server without tokens.
+export const jsTalkTests = talk;

@@ -191,12 +191,11 @@ export async function rpcTests(server, tag) {
   await talk(server, tag);
   await test(`rpc ${tag}: a wrong start is an error and ends the connection`, async () => {
     const c = await new Rpc(server, `${tag}-jock`).open();
-    if (server.tokens) {
-      const answer = await c.call('connect', { ...c.connectParams(), token: 'wrong' });
-      assert.deepEqual(answer.error, { code: 2, message: 'ReasonAuthFail' });
-    } else {
-      c.socket.send(c.text('ping', {}, 'first'));
-    }
+    const answer = await c.call('connect', { ...c.connectParams(), token: 'wrong' });
+    assert.deepEqual(answer.error, { code: 2, message: 'ReasonAuthFail' });
     await c.closed;
+    const early = await new Rpc(server, `${tag}-jill`).open();
+    early.socket.send(early.text('ping', {}, 'first'));
+    await early.closed;
   });
 }

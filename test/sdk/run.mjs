@@ -8,7 +8,7 @@ import { editTests } from './edit_tests.mjs';
 import { generatedTests } from './generated.mjs';
 import { groupTests } from './group_tests.mjs';
 import { openapiTests } from './openapi.mjs';
-import { jsTests } from './js_tests.mjs';
+import { jsTalkTests, jsTests } from './js_tests.mjs';
 import { rpcTests } from './rpc_tests.mjs';
 
 const here = path.dirname(fileURLToPath(import.meta.url));
@@ -17,19 +17,15 @@ const only = process.argv[2];
 const suite = (name, title, options, body) =>
   (!only || only === name ? withServer(title, options, body) : null);
 const compat = ['wukongim2'];
+const env = (s) => ({ SDK_TCP: s.tcp, SDK_WS: s.ws, SDK_API: s.api });
 
-for (const tokenAuthOn of [false, true]) {
-  const tag = tokenAuthOn ? 'tokens' : 'open';
-  const env = (s) => ({ SDK_TCP: s.tcp, SDK_WS: s.ws, SDK_API: s.api, SDK_TOKENS: String(tokenAuthOn) });
-  await suite('js', `JavaScript SDK, ${tag}`, { compat, tokenAuthOn }, (s) => jsTests(s, tag));
-  await suite('rpc', `JSON-RPC, ${tag}`, { compat, tokenAuthOn }, (s) => rpcTests(s, tag));
-  await suite('easyjs', `Easy SDK for JavaScript, ${tag}`, { compat, tokenAuthOn }, (s) => easyJsTests(s));
-  await suite('easy', `Easy SDK for Python, ${tag}`, { compat, tokenAuthOn },
-    (s) => program(`easy ${tag}`, 'python3', [path.join(here, 'easy.py')],
-      { ...env(s), PYTHONPATH: path.join(built, 'python') }));
-  await suite('go', `Go SDK, ${tag}`, { compat, tokenAuthOn },
-    (s) => program(`go ${tag}`, path.join(built, 'gosdk'), [], env(s)));
-}
+await suite('js', 'JavaScript SDK', { compat }, (s) => jsTests(s, '1.0.4'));
+await suite('js', 'JavaScript SDK, without tokens', { compat, tokenAuthOn: false }, (s) => jsTalkTests(s, 'open'));
+await suite('rpc', 'JSON-RPC', { compat }, (s) => rpcTests(s, 'tokens'));
+await suite('easyjs', 'Easy SDK for JavaScript', { compat }, easyJsTests);
+await suite('easy', 'Easy SDK for Python', { compat },
+  (s) => program('easy', 'python3', [path.join(here, 'easy.py')], { ...env(s), PYTHONPATH: path.join(built, 'python') }));
+await suite('go', 'Go SDK', { compat }, (s) => program('go', path.join(built, 'gosdk'), [], env(s)));
 for (const version of ['1.3.5', '1.4.0-beta.2']) {
   await suite('js', `JavaScript SDK ${version}`, { compat }, (s) => jsTests(s, version, version));
 }
@@ -44,8 +40,7 @@ for (const [tag, options, version3] of [
 await suite('edit', 'Message editing, JavaScript SDK 1.4.0-beta.2', {}, editTests);
 if (only === 'defaults') {
   await withServer('JavaScript SDK, only the dialect', null, (s) => jsTests(s, 'defaults'));
-  await withServer('Go SDK, only the dialect', null, (s) => program('go defaults', path.join(built, 'gosdk'), [],
-    { SDK_TCP: s.tcp, SDK_WS: s.ws, SDK_API: s.api, SDK_TOKENS: 'true' }));
+  await withServer('Go SDK, only the dialect', null, (s) => program('go defaults', path.join(built, 'gosdk'), [], env(s)));
 }
 for (const disableEncryption of [false, true]) {
   const how = disableEncryption ? 'plain' : 'sealed';

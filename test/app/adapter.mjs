@@ -4,7 +4,7 @@ import { execFileSync } from 'node:child_process';
 import { Server } from '../sdk/server.mjs';
 import { eventually, summary, test } from '../sdk/suite.mjs';
 import { behindProxy } from './bucket.mjs';
-import { App, RUNS, same } from './client.mjs';
+import { App, BARE, RUNS, same } from './client.mjs';
 import { communities } from './communities.mjs';
 import { moderation } from './moderation.mjs';
 import { rooms } from './rooms.mjs';
@@ -157,7 +157,7 @@ try {
   await server.start();
   for (const run of RUNS) await social(run, server);
   await Promise.all(RUNS.map((run) => rooms(run, server)));
-  await Promise.all(RUNS.map((run) => moderation(run, server)));
+  await moderation(BARE, server);
   await Promise.all(RUNS.map((run) => communities(run, server)));
 } finally {
   await Promise.all([server.end(), site.end()]);

@@ -22,6 +22,9 @@ export const RUNS = Object.keys(PACKAGES).map((version, i) => {
   return { version, bare, name: `${version}-${bare ? 'bare' : 'node'}` };
 });
 
+// For logic that is the adapter's alone. This runtime is the stricter one.
+export const BARE = RUNS.find(({ bare }) => bare);
+
 const scripts = {};
 
 function bareScript(version) {

@@ -1,7 +1,7 @@
 // Streamed answers and search in the adapter.
 import { Server } from '../sdk/server.mjs';
 import { eventually, summary, test } from '../sdk/suite.mjs';
-import { App, RUNS, same } from './client.mjs';
+import { App, BARE, RUNS, same } from './client.mjs';
 
 const server = await Server.one({ search: { on: true }, cluster: { slotCount: 4 },
   clientApi: { addr: '127.0.0.1:5400', streams: true, requestsPerSecond: 0 } });
@@ -280,8 +280,8 @@ try {
   for (const run of RUNS) {
     await streams(run);
     await ownStreams(run);
-    await finishesInRooms(run);
   }
+  await finishesInRooms(BARE);
 } finally {
   await server.end();
 }

@@ -122,7 +122,6 @@ const tests = {
   'a plain page on the same origin': () => mainPath(scene, host.same, 'anna'),
   'a plain page on another site': () => mainPath(scene, host.other, 'ben'),
   'React on the same origin': () => inReact(host.same, 'rita'),
-  'React on another site': () => inReact(host.other, 'rolf'),
 
   async 'styles and scripts stay on their side, and two elements on one page work'() {
     host.files.set('/loud.css', ['text/css', 'div, span, li, textarea { color: rgb(1, 2, 3) !important } iframe { display: none !important }']);

@@ -48,7 +48,7 @@ import client_api
 import pushed
 from disks import MIB, Disk
 from feed import Sink
-from file_store import fetch, troubles
+from file_store import fetch, stored, troubles
 from programs import Postgres
 from receiver import Receiver
 from test_erased_streams import Answer
@@ -233,7 +233,9 @@ class Recorded(Recording):
         move_in(self.recording / "rehearsal/node", node)
         shutil.copytree(self.recording / "rehearsal/files", node.root / "data/files")
         self.assertIn("makes no backups", command(NEW, node.start(60), "backup", "again", code=1))
-        srv.eventually(lambda: self.assertRegex(node.call("GET", "/metrics")[1], rf"(?m)^wkim_files\S* {len(self.facts['files']) + 1}$"))
+        files = {name.removesuffix(".type") for name in stored(node.root / "data/files")}
+        self.assertIn(self.facts["stray"], files)
+        srv.eventually(lambda: self.assertEqual(re.findall(r"(?m)^wkim_files\b\S* (\d+)", node.call("GET", "/metrics")[1]), [str(len(files))]))
 
     def test_the_killed_node_in_an_embedded_node(self) -> None:
         node = self.killed()

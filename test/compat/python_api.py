@@ -27,6 +27,8 @@ def is_harmless(breakage, exported):
         return not exported & ({base.canonical_path for base in old} - {base.canonical_path for base in new})
     if breakage.kind is Kind.PARAMETER_MOVED:  # a base has gained a field
         return changed.name == "__init__" and any("dataclass" in base.labels for base in changed.parent.resolved_bases)
+    if breakage.kind is Kind.OBJECT_REMOVED and changed.is_attribute and str(changed.value).startswith("TypeVar("):
+        return True  # It only served the package's own annotations.
     return breakage.kind is Kind.OBJECT_REMOVED and changed.name in GENERATED and "dataclass" in changed.parent.labels
 
 

@@ -60,7 +60,7 @@ class Lint(unittest.TestCase):
                 self.assertIn(" 1 failed", output)
 
     def test_a_file_that_has_passed_is_checked_again_when_a_header_changes(self):
-        self.write("lib/first.c", '#include "n.h"\nint f(void)\n{\n    return 1 / N;\n}\n')
+        self.write("lib/first.c", '#include "n.h"\nint f(void)\n{\n    return 2 / N;\n}\n')
         self.write("lib/second.c", "int a;\n")
         self.write("include/n.h", "#define N 1\n")
         self.lint(0)
@@ -84,7 +84,7 @@ class Lint(unittest.TestCase):
     def test_each_folder_is_held_to_its_version_of_python(self):
         for folder in "server/tools", "bindings/python/wkim":
             self.write(f"{folder}/syntax.py", "type Count = int\n")
-            self.write(f"{folder}/library.py", "import itertools\n\nprint(itertools.batched([1], 1))\n")
+            self.write(f"{folder}/library.py", "import itertools\n\nprint(itertools.batched)\n")
         self.lint(0, "bindings")
         output = self.lint(1, "server/tools/syntax.py")
         self.assertIn("FAILED ruff", output)

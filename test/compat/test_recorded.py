@@ -207,8 +207,8 @@ class Recorded(Recording):
         node = self.killed().start(60)
         for name in "stored", "logged":
             User(node, "ann", channel_id=f"{name}-commands", channel_type=2).send("command", header={"sync_once": 1}, wait=1)
-            srv.eventually(lambda: self.assertEqual(    # noqa: B023
-                [message["payload"] for message in node.post("/message/sync", {"uid": f"{name}-bound", "limit": 10})[1]], [b64("command")]))
+            commands = srv.wait_for(lambda: node.post("/message/sync", {"uid": f"{name}-bound", "limit": 10})[1])  # noqa: B023
+            self.assertEqual([message["payload"] for message in commands], [b64("command")])
             limits = node.call("GET", f"/channel/retention?channel_id={name}-commands&channel_type=2")[1]
             self.assertEqual((limits["max_messages"], limits["retention_on"]), (1000, 1))
 

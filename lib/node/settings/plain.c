@@ -89,10 +89,9 @@ static int plain_moderate(wkim_node *n, wkim_error *err)
 static int plain_answer_http(void *user, wkim_slice request, struct wk_relayed *handle)
 {
     const wkim_node *n = user;
-    json_t *body =
-        json_pack("{s:{s:s, s:o}, s:{}}", "error", "code", "node_unreachable", "message",
-                  json_sprintf("node %u is embedded without a service", (unsigned)n->set.node_id),
-                  "sign_in");
+    json_t *body = json_pack(
+        "{s:{s:s, s:o}, s:{}}", "error", "code", "node_unreachable", "message",
+        json_sprintf("node %u is embedded without a service", (unsigned)n->set.node_id), "sign_in");
     struct wk_buf out = WK_BUF_INIT;
     char text[ANSWER_BYTES];
     const size_t bytes = json_dumpb(body, text, sizeof(text), JSON_COMPACT);

@@ -4,14 +4,19 @@
 The routes come from the OpenAPI descriptions, so a new one fails until it has a row in CASES. The cost is
 wkim_store_rows_read_total, which includes skipped tombstones. It is that of a repeated request: the first one
 after a change of leader may have to find the gaps of a channel. -v prints the figures.
+
+Retention is held at first, so that pages have to pass expired messages that are still stored. The last test lets it
+run, accounts for all that it reads, and measures the pages again.
 """
 import concurrent.futures
+import contextlib
 import itertools
 import json
 import re
 import sys
 import typing
 import unittest
+import zlib
 
 import client_api
 import server as srv
@@ -22,6 +27,9 @@ from receiver import Receiver
 from updates import RED, b64
 
 SIZE, PAGE, KEPT = 100, 20, 25
+SLOTS = 2
+EXPIRED = 'wkim_retention_removed_total{reason="expired"}'
+ROWS_PER_REMOVAL = 40   # About 23 are read, including the scans that a new leader makes once.
 # Ten times the data for a route that scans, and as much again for superseded versions of rows. How many of those are
 # left depends on timing: only the large node makes conversations dormant and wakes them. A quadratic cost would be 100.
 SCAN_FACTOR = 20
@@ -227,8 +235,19 @@ class Node:
         srv.wait_for(lambda: self.ok("/message/sync", **BOB, limit=1)[0]["message_seq"] > self.size)
         srv.wait_for(lambda: not self.ok("/plugins/wk.plugin.search/search", payload={"content": "hello"})["partial"])
 
+    def metric(self, series):
+        return int(re.search(rf"^{series} (\d+)", self.server.call("GET", "/metrics")[1], re.M)[1])
+
     def rows_read(self):
-        return int(re.search(r"^wkim_store_rows_read_total\S* (\d+)", self.server.call("GET", "/metrics")[1], re.M)[1])
+        return self.metric("wkim_store_rows_read_total")
+
+    def await_passes(self):
+        """Lets a message expire in each slot, and waits until retention has removed them. All earlier ones must be gone."""
+        removed = self.metric(EXPIRED)
+        for name in {zlib.crc32(name.encode()) % SLOTS: name for name in (f"probe{i}" for i in range(16))}.values():
+            self.ok("/channel", **group(name), subscribers=["gina"])
+            self.ok("/message/send", **group(name), from_uid="gina", payload=b64("soon"), expire=1, wait=1)
+        srv.wait_for(lambda: self.metric(EXPIRED) == removed + SLOTS, 60, "a pass in each slot")
 
     def cost(self, request):
         """Of the second of two equal requests; and its answer."""
@@ -264,13 +283,15 @@ class Growth(unittest.TestCase):
         hook = Receiver()
         cls.addClassCleanup(hook.close)
         options = {**client_api.OPTIONS, **ACCOUNTS, "mode": "debug", "api": {"metrics": True},
-                   "storage": {"sync": False}, "cluster": {"slotCount": 2}, "clients": {"adminsModerate": True},
+                   "storage": {"sync": False}, "cluster": {"slotCount": SLOTS}, "clients": {"adminsModerate": True},
+                   "retention": {"scanInterval": "1s"},
                    "webhook": {"httpAddr": f"http://127.0.0.1:{hook.port}/", "focusEvents": ["user.onlinestatus"]}}
-        cls.nodes = []
+        cls.nodes, cls.holds = [], contextlib.ExitStack()
         for size in SIZE, 10 * SIZE:
             server = srv.Server(options, token="manager")
             cls.addClassCleanup(server.close)
-            cls.enterClassContext(server.hold("retention"))     # Its passes read thousands of rows, and would count as a request's.
+            cls.addClassCleanup(cls.holds.close)
+            cls.holds.enter_context(server.hold("retention"))
             client_api.open_port(server)
             cls.nodes.append(Node(server.start(), size))
         for node in cls.nodes:
@@ -287,7 +308,7 @@ class Growth(unittest.TestCase):
             return first, second
         return srv.eventually(compare, seconds=5)   # background work reads too
 
-    def test_every_paged_route(self):
+    def check_paged_routes(self):
         routes = list(self.nodes[0].paged_routes())
         self.assertEqual({path for _, _, path in routes}, set(CASES))
         for side, method, path in routes:
@@ -296,6 +317,9 @@ class Growth(unittest.TestCase):
                     answers = self.check(name, lambda node, route=(side, method, path), case=case:
                                          node.request(*route, case.fields), SCAN_FACTOR if case.scans else 1)
                     self.assertTrue(case.empty or all(map(longest_list, answers)), answers)
+
+    def test_every_paged_route(self):
+        self.check_paged_routes()
 
     def test_an_unread_total_is_exact_and_does_not_grow_with_the_chats(self):
         answers = self.check("unread total", lambda node: node.ok("/conversations/unread", **BOB))
@@ -351,6 +375,20 @@ class Growth(unittest.TestCase):
                 deleted += len(page.get("deleted", []))
             return deleted
         self.assertEqual(self.check("update cursor", follow, 10), (SIZE, 10 * SIZE))
+
+    def test_when_retention_runs_it_reads_only_what_is_due(self):
+        """Its name makes it the last test."""
+        before = [node.rows_read() for node in self.nodes]
+        self.holds.close()
+        for node, start in zip(self.nodes, before, strict=True):
+            due = 4 * node.size     # Two chats and the commands have `size` expired messages each, and two chats half as many.
+            srv.wait_for(lambda node=node, due=due: node.metric(EXPIRED) == due, 120, "the removal of the expired messages")
+            node.await_passes()
+            self.assertLessEqual(node.rows_read() - start, ROWS_PER_REMOVAL * due)
+        # A pass that stepped over the deleted rows again would read two for each. Every poll of /metrics reads a few too.
+        _, large = self.nodes
+        srv.eventually(lambda: self.assertLess(large.cost(large.await_passes)[0], large.size, "rows in a pass with little to do"), 60)
+        self.check_paged_routes()
 
 
 if __name__ == "__main__":

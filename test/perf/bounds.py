@@ -27,7 +27,7 @@ FIRST_PAGE_RATIO_MAX = 3
 BUSY_ERASURE_RATIO_MAX, QUEUED_ERASURES_RATIO_MAX = 1.5, 2
 ERASURE_CHATS = 20000
 NAMES, NAMES_RATIO_MAX, STRANGERS_RATIO_MAX = 200, 3, 3
-REMINDING_RATIO_MAX = 1.1
+REMINDING_RATIO_MAX, REMINDING_TURNS, BUSY_CHATS = 1.1, 7, 20
 
 Body = dict[str, Any]
 Figure = tuple[str, float, float]  # its name, its value, and the most that is allowed
@@ -350,10 +350,31 @@ def names(folder: pathlib.Path) -> Iterator[Figure]:
     server.stop()
 
 
+def reminding_ratio(folder: pathlib.Path, name: str, url: str, after: str, cost: Callable[[Wkim, int], float]) -> float:
+    """The median of several turns on a node with webhook.unreadAfter against one without."""
+    common = {"storage.sync": "false", "webhook.httpAddr": url, "webhook.focusEvents": "msg.unread"}
+    servers = [Wkim(folder, f"reminding_{name}{i}", settings={**common, **more}) for i, more in enumerate(({}, {"webhook.unreadAfter": after}))]
+    turns = [[cost(server, turn) for server in servers] for turn in range(REMINDING_TURNS)]
+    off, on = map(statistics.median, zip(*turns, strict=True))
+    print(f"a message in {name} chats: {1e6 * off:.1f} us without reminders, {1e6 * on:.1f} us with them", flush=True)
+    for server in servers:
+        server.stop()
+    return statistics.median(on / off for off, on in turns)
+
+
 def reminding(folder: pathlib.Path) -> Iterator[Figure]:
-    """The CPU time of a direct message at the peak rate, with webhook.unreadAfter and without. No reminder becomes due."""
+    """The CPU time of a direct message at the peak rate, with webhook.unreadAfter and without.
+
+    Nobody reads the busy chats, so each is checked every 0.4 s, and its recipient is reminded. A new chat has
+    a reminder for its one message, which costs more than the message (row `reminders`). So there only the queueing counts."""
+    reminded: set[str] = set()
+
+    def receive(_path: str, _headers: object, body: bytes) -> tuple[int, Body, bytes]:
+        reminded.update(reminder["uid"] for reminder in json.loads(body))
+        return 200, {}, b"{}"
+
     def in_busy_chats(server: Wkim, _turn: int) -> float:
-        report = server.load("pairs", 2, "--pairs", 20, "--window", 16, "--drain", 60)
+        report = server.load("pairs", 4, "--pairs", BUSY_CHATS, "--window", 16, "--drain", 60)
         return float(report["server_cores"] / report["acks_per_s"])
 
     def in_new_chats(server: Wkim, turn: int) -> float:
@@ -362,16 +383,12 @@ def reminding(folder: pathlib.Path) -> Iterator[Figure]:
             api.send_batch(f"s{turn}-{i}", [f"r{k}" for k in range(100)], b"hi")
         return float(server.cpu_s() - before) / 2000
 
-    with contextlib.closing(Endpoint(lambda *_: (200, {}, b"{}"))) as endpoint:
-        common = {"storage.sync": "false", "webhook.httpAddr": endpoint.url, "webhook.focusEvents": "msg.unread"}
-        servers = [Wkim(folder, f"reminding{i}", settings={**common, **more}) for i, more in enumerate(({}, {"webhook.unreadAfter": "15m"}))]
-        for name, cost in ("busy", in_busy_chats), ("new", in_new_chats):
-            turns = [[cost(server, turn) for server in servers] for turn in range(7)]
-            off, on = map(statistics.median, zip(*turns, strict=True))
-            print(f"a message in {name} chats: {1e6 * off:.1f} us without reminders, {1e6 * on:.1f} us with them", flush=True)
-            yield f"reminding_{name}_ratio", statistics.median(on / off for off, on in turns), REMINDING_RATIO_MAX
-        for server in servers:
-            server.stop()
+    with contextlib.closing(Endpoint(receive)) as endpoint:
+        busy = reminding_ratio(folder, "busy", endpoint.url, "2s", in_busy_chats)
+        if len(reminded) != REMINDING_TURNS * BUSY_CHATS:
+            raise Failed(f"{len(reminded)} of {REMINDING_TURNS * BUSY_CHATS} recipients were reminded under the load")
+        yield "reminding_busy_ratio", busy, REMINDING_RATIO_MAX
+        yield "queueing_new_ratio", reminding_ratio(folder, "new", endpoint.url, "15m", in_new_chats), REMINDING_RATIO_MAX
 
 
 ROWS = {"chats": many_chats, "polls": polls, "first_page": first_page, "lists": lists, "expired": expired_replies,

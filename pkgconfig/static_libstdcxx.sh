@@ -19,7 +19,7 @@ awk '$1 != version { print (version ? "};" : ""), $1, "{ global:"; version = $1 
      END { print "local: *; };" }' "$scratch/used" >"$scratch/versions"
 
 # arc4random would need glibc 2.36.
-${CXX:-g++} -shared -s -static-libstdc++ -o "$library" "$object" -Wl,@"$scratch/options",--version-script="$scratch/versions" \
+${CXX:-g++} -shared -s -static-libstdc++ -o "$library" "$object" "-Wl,@$scratch/options,--version-script=$scratch/versions" \
     -Wl,-soname,"${library##*/}",-Bsymbolic,-z,defs,--gc-sections,--defsym=arc4random=wk_private_random
 for file; do
     patchelf --replace-needed libstdc++.so.6 "${library##*/}" "$file"

@@ -2,7 +2,9 @@
 
 test_recorded.py checks the plain raise of every recorded node, backup and cluster, including those of two and five nodes.
 """
+import itertools
 import sys
+import time
 from pathlib import Path
 
 from recordings import SETTINGS, await_webhooks, data_of, stored_level
@@ -145,6 +147,13 @@ class FromLevel1(Floor):
         for node, password in zip(cluster.nodes, passwords, strict=True):
             (node.root / "data/admin.password").write_text(password)
         cluster.start()
-        for node in cluster.nodes:
-            srv.eventually(lambda: [console.login(node.ports["manager"], "admin", one) for one in passwords], 60)   # noqa: B023
+
+        def all_work() -> None:
+            try:
+                for node, password in itertools.product(cluster.nodes, passwords):
+                    console.login(node.ports["manager"], "admin", password)
+            except AssertionError:
+                time.sleep(7)   # Ten wrong passwords in a minute would lock this address out.
+                raise
+        srv.eventually(all_work, 60)
         self.assertEqual([console.password(node) for node in cluster.nodes], passwords)

@@ -35,7 +35,7 @@ class FromLevel8(FromLevel1, Clusters):
     def test_a_dead_member_of_an_earlier_release_holds_the_raise_up_until_it_is_discarded(self) -> None:
         cluster = self.killed_cluster(3)
         replaced, other, dead = cluster.nodes
-        cluster.lose(dead)
+        cluster.lost.append(dead)
         for node in replaced, other:
             launch(OLD, node)
         cluster.wait()

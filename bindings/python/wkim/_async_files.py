@@ -26,7 +26,7 @@ def _upload(channel_id: str, channel_type: int, size: int, content_type: str, lo
 class FileCalls(Caller):
     async def file_upload(self, channel_id: str, size: int, content_type: str, *, login_uid: str,
                           channel_type: int = ChannelType.PERSON, for_message: bool = False) -> File:
-        """Signs one PUT of `size` bytes with that Content-Type and "If-None-Match: *", if the user may send.
+        """Signs one PUT of `size` bytes with that Content-Type and `If-None-Match: *`, if the user may send.
 
         Leave out If-None-Match if files.s3.conditionalWrites is off.
 

@@ -27,8 +27,10 @@ static bool poll_until(wkim::Caller &node, const std::function<bool()> &conditio
 using namespace wkim;
 using Strings = std::vector<std::string>;
 
+// NOLINTBEGIN(bugprone-throwing-static-initialization): an exception here fails the test
 static const Channel room = group("room");
 static const std::string awkward = "\"}],:\\<\t\u2028你-1";
+// NOLINTEND(bugprone-throwing-static-initialization)
 
 static Sent say(Node &node, std::string_view from, Channel to, std::string_view text)
 {
@@ -193,7 +195,7 @@ struct UnwaitedAnswer {
 
 static void unwaited_streams()
 {
-    std::minstd_rand random(1);
+    std::minstd_rand random(1); // NOLINT(bugprone-random-generator-seed): the test must repeat
     for (const bool moderated : {false, true}) {
         Options o{.data_dir = "unwaited",
                   .config = {{"storage.sync", "false"}, {"limits.sendPerSecondPerUser", "0"}}};

@@ -10,6 +10,7 @@
 using namespace wkim;
 using namespace std::chrono_literals;
 
+// NOLINTNEXTLINE(bugprone-throwing-static-initialization): an exception here fails the test
 static const Outgoing hello{.from = "ann", .to = person("ben"), .payload = "hello"};
 
 // Without an id, so the cluster gives it one and the node is made anew.

@@ -55,6 +55,8 @@ TAG_PLACES = {
 }
 EXCUSED = {
     ("history", "im_roles_settings_json"): "it is in the channel's row, and only the event of its change has it",
+    ("url", "the check of the feature level"): "every level from the floor up has it",
+    ("url", "import_group"): "every level from the floor up has it",
 }
 
 

@@ -10,6 +10,7 @@ import os
 import re
 import shlex
 import socket
+import sys
 import unittest
 from collections.abc import Callable, Iterator
 from functools import partial
@@ -120,7 +121,7 @@ def from_the_chart(test: ChartTest) -> Started:
 
 def embedded(language: str, kind: str, test: HostsTest) -> Started:
     """`make ways` builds the programs."""
-    program = ["python3", SOURCES / "host.py"] if language == "python" else [BUILD / "test/ways" / language]
+    program = [sys.executable, SOURCES / "host.py"] if language == "python" else [BUILD / "test/ways" / language]
     host = start(test, *program, kind, LD_LIBRARY_PATH=BUILD, PYTHONPATH=BUILD / "test/ways")
     return Started(host) if kind == "service" else Started(host, api=0, console=0)
 

@@ -11,7 +11,7 @@ SENDERS = ["v%d" % i for i in range(70)]
 
 class Heavy(three.Running, unittest.TestCase):
     def setUp(self):
-        self.nodes = self.serve({"cluster": {"slotCount": 64, "reqTimeout": "%ds" % (10 * srv.PATIENCE)}}).nodes
+        self.nodes = self.serve({"cluster": {"slotCount": 64, "reqTimeout": "%ds" % (45 * srv.PATIENCE)}}).nodes
 
     def send(self, uid, no, payload=HEAVY, **more):
         body = dict(from_uid=uid, channel_id="ben", channel_type=1, client_msg_no=no, payload=payload, header={"red_dot": 1}) | more

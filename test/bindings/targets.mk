@@ -1,5 +1,6 @@
 .PHONY: bindings
-PYTHON_SHORT := Asyncio test_application test_people test_client
+PYTHON_SHORT := Asyncio test_application.Calls test_people.Embedded test_client
+GO_SHORT := -run 'Example|Client|Group|Errors|Conversations|Stream'
 CPP_SHORT := Cpp.test_features Cpp.test_bot_which_is_in_the_readme
 ACROSS_BINDINGS := \
   "sh test/network.sh env PYTHONPATH=$(CURDIR)/build/python:$(CURDIR)/build/python/packages python3 test/bindings/streams.py" \
@@ -10,7 +11,7 @@ ACROSS_BINDINGS := \
 bindings: all examples ## the Python, Go and C++ bindings (SHORT=1: the main cases of each)
 	$(call install_deps,$(DEPS_TEST) $(DEPS_WEB) $(DEPS_SDK))
 	@cd test/bindings/writers/go && go mod download
-	@sh test/suites.sh "sh bindings/python/test/run.sh $(if $(SHORT),$(PYTHON_SHORT))" "sh bindings/go/test.sh" \
+	@sh test/suites.sh "sh bindings/python/test/run.sh $(if $(SHORT),$(PYTHON_SHORT))" "sh bindings/go/test.sh $(if $(SHORT),$(GO_SHORT))" \
 	  "$(if $(filter default,$(origin CXX)),CXX=test/bindings/cxx.sh) sh test/network.sh python3 bindings/cpp/test/run.py $(if $(SHORT),$(CPP_SHORT))" \
 	  $(if $(SHORT),,$(ACROSS_BINDINGS))
 

@@ -141,10 +141,8 @@ class Run:
         if self.commit:
             self.record(step).unlink(missing_ok=True)
         print(f"==== {step} starts (output in {log})", flush=True)
-        # make check must also end beside other programs, which would starve such a step.
-        priority = ["nice", "-n", "19"] if step.mode == "idle" and step.run != "check" else []
         with log.open("w") as output:
-            process = subprocess.Popen([*self.prefix, *priority, "make", "--no-print-directory", step.target, *step.arguments],
+            process = subprocess.Popen([*self.prefix, "make", "--no-print-directory", step.target, *step.arguments],
                                        stdin=subprocess.DEVNULL, stdout=output, stderr=output,
                                        preexec_fn=adopt_orphans)  # noqa: PLW1509 - the other threads only sleep
         watchdog = threading.Timer(self.seconds, end_overdue, (process.pid, log, self.seconds))

@@ -40,11 +40,9 @@ test-tools: lint-deps test-deps ## tests of the test runner and of make lint
 	@sh test/suites.sh "python3 test/runner/test_runner.py" "python3 test/runner/test_steps.py" "python3 test/runner/test_deps.py" \
 	  "python3 test/lint/test_lint.py"
 
-.PHONY: asan-build unit-asan sanitized-unit server-asan server-tsan
+.PHONY: unit-asan sanitized-unit server-asan server-tsan
 UNIT_BIN := $(filter $(addprefix $(B)/test/unit/,$(or $(addsuffix %,$(ONLY)),%)),$(TEST_BIN))
 SANITIZED_BIN := $(if $(ONLY),$(UNIT_BIN),$(TEST_BIN))
-asan-build:
-	@$(MAKE) -s -j$(JOBS) --no-print-directory SAN=address $(SANITIZED_BIN:$(B)/%=build/address/%)
 
 unit-asan: test-deps ## the C tests under ASan and UBSan (ONLY="base wal/test_crash": prefixes below test/unit)
 	@$(MAKE) -j$(JOBS) --no-print-directory SAN=address sanitized-unit

@@ -12,10 +12,11 @@
 #include "im/channel/mutes.h"
 #include "im/import/import.h"
 #include "replica.h"
+#include "tags.h"
 #include "tmpdir.h"
 
 #define MACHINES 3
-#define COMMANDS 60000 /* of a run that nobody asked to be longer */
+#define COMMANDS (test_short() ? 10000 : 60000) /* of a run that nobody asked to be longer */
 #define EPOCH 2000     /* commands before everything starts again from nothing */
 #define BUSY_EPOCH 26000 /* enough for the window of repeated numbers to move on */
 
@@ -249,10 +250,11 @@ static void a_group_with_members_has_one_owner(void **state)
     static struct run x;
     struct wk_buf body = WK_BUF_INIT, row = WK_BUF_INIT;
     struct commands c;
+    const unsigned seeds = test_short() ? 4 : 20;
     unsigned owned = 0;
     (void)state;
 
-    for (uint64_t seed = 1; seed <= 20; seed++) {
+    for (uint64_t seed = 1; seed <= seeds; seed++) {
         run_new(&x, seed);
         commands_init(&c, seed);
         for (int i = 0; i < 5000; i++) {
@@ -272,7 +274,7 @@ static void a_group_with_members_has_one_owner(void **state)
         }
         run_free(&x);
     }
-    assert_true(owned > 5000);
+    assert_true(owned > 250 * seeds);
     wk_buf_fini(&body);
     wk_buf_fini(&row);
 }

@@ -9,6 +9,7 @@
 #include <wkim/channel.h>
 #include "cluster.h"
 #include "commands.h"
+#include "tags.h"
 
 #define STEPS 400
 #define AT_ONCE 8
@@ -127,7 +128,8 @@ static uint64_t from_environment(const char *name, uint64_t otherwise)
 
 static void the_log_applied_again_gives_the_same_rows(void **state)
 {
-    const uint64_t from = from_environment("WK_SEED", 1), n = from_environment("WK_SEEDS", 8);
+    const uint64_t from = from_environment("WK_SEED", 1);
+    const uint64_t n = from_environment("WK_SEEDS", test_short() ? 2 : 8);
     (void)state;
 
     printf("%llu seeds from %llu on\n", (unsigned long long)n, (unsigned long long)from);

@@ -4,6 +4,7 @@
 #include "../unit/control/world.h"
 #include <stdlib.h>
 #include "base/clock.h"
+#include "tags.h"
 
 #define SLOTS 4u
 #define CALLS 12u
@@ -236,7 +237,8 @@ static void known_faults_stay_away(void **state)
 
 static void clusters_survive_what_happens_to_their_nodes(void **state)
 {
-    const uint64_t first = setting("WK_SEED", 1), seeds = setting("WK_SEEDS", 30);
+    const uint64_t first = setting("WK_SEED", 1);
+    const uint64_t seeds = setting("WK_SEEDS", test_short() ? 8 : 30);
     (void)state;
     setbuf(stdout, NULL);
     for (uint64_t s = first; s < first + seeds; s++) {

@@ -2,6 +2,7 @@
  * also after the store on disk was flushed or reopened. */
 #include "../unit/store/fixture.h"
 #include "base/clock.h"
+#include "tags.h"
 
 #define CHANNELS 6
 #define SEQS 40
@@ -188,7 +189,7 @@ static void both_back_ends_agree_with_the_model(void **state)
     const char *one = getenv("SEED");
 
     (void)state;
-    for (uint64_t seed = 1; !one && seed <= 4; seed++)
+    for (uint64_t seed = 1; !one && seed <= (test_short() ? 1 : 4); seed++)
         run_seed(seed);
     if (one)
         run_seed(strtoull(one, NULL, 10));

@@ -130,7 +130,8 @@ def render() -> str:
         sections[title] = sections.get(title, TABLE_HEAD) + f"| {' | '.join(cells)} |\n"
     sections["Compatibility"] = COMPATIBILITY
     sections["Keys without effect"] = (
-        "These keys are accepted so that existing WuKongIM files still load.\n\n" + ignored
+        "These keys are accepted so that existing files still load. `defaults` is libwkim's own key, and the others\n"
+        "come from WuKongIM.\n\n" + ignored
     )
     return INTRODUCTION + "".join(f"\n## {name}\n\n{body}" for name, body in sections.items())
 

@@ -1,5 +1,5 @@
 .PHONY: bindings
-PYTHON_SHORT := Asyncio test_application.Calls test_people.Embedded test_client
+PYTHON_SHORT := -k __main__.Asyncio. -k test_application.Calls. -k test_people.Embedded. -k test_client.Clients.
 GO_SHORT := -run 'Example|Client|Group|Errors|Conversations|Stream'
 CPP_SHORT := Cpp.test_features Cpp.test_bot_which_is_in_the_readme
 ACROSS_BINDINGS := \

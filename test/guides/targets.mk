@@ -40,17 +40,19 @@ api-docs: deps
 docs-test: api-docs ## the API reference has every public function and method
 	@PYTHONPATH=$(B)/docs-input sh test/suites.sh "python3 test/guides/reference.py $(B)/docs"
 
-guides: lib server load web app-packages ## check the manual's links and run its commands (PAGES="docs/operations/cluster.md ...")
+# "Go live" is the main path of wkim-setup.
+guides: PAGES ?= $(if $(SHORT),docs/start/go-live.md docs/guides/marketplace.md)
+guides: lib server load web app-packages ## check the manual's links and run its commands (PAGES="docs/operations/cluster.md ...", SHORT=1)
 	$(call install_deps,python3 curl openssl jq nginx caddy prometheus prometheus-alertmanager python3-aiosmtpd $(DEPS_GUIDES) $(DEPS_BROWSER))
 	@sh test/browser/run.sh --version >/dev/null
 	@sh bindings/python/stage.sh $(B)
 	@sh test/suites.sh "python3 test/guides/pages.py" "sh test/network.sh python3 test/guides/manual.py $(B) $(PAGES)"
 
 .PHONY: setup-test
-setup-test: server load web ## wkim-setup refuses, resumes, restores and grows, on machines with systemd (root; SHORT=1: one machine)
+setup-test: server load web ## wkim-setup refuses, resumes, restores and grows, on machines with systemd (root)
 	$(call install_deps,python3 curl openssl jq nginx caddy prometheus prometheus-alertmanager pebble $(DEPS_GUIDES))
 	@sh test/suites.sh "python3 test/guides/test_setup_config.py" \
-	  "sh test/network.sh python3 test/guides/manual.py $(B) $(if $(SHORT),,test/guides/setup-cluster.md) test/guides/setup.md"
+	  "sh test/network.sh python3 test/guides/manual.py $(B) test/guides/setup-cluster.md test/guides/setup.md"
 
 .PHONY: setup-loss
 setup-loss: server load web ## each machine of a cluster from wkim-setup is lost and replaced, while a browser chats (root)

@@ -395,7 +395,7 @@ class Damage(WithBackups):
         backup = self.night()
         unsaved = self.send(b"unsaved")
         self.assertEqual(self.server.post("/file/delete", {"file_id": deleted})[0], 200)
-        srv.wait_for(lambda: not (self.folder / deleted).exists())
+        srv.wait_for(lambda: not any(self.folder.glob(f"{deleted}*")))    # The file with its type goes last.
         shutil.rmtree(self.folder / saved[:32])
         self.night()
         self.assert_lost(3)

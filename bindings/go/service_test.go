@@ -111,7 +111,7 @@ func TestServiceJoinsByDiscoveryAndIsDrained(t *testing.T) {
 	same(t, []any{provider.Name, provider.Addresses}, "[application 1]")
 	must(t, second.RefreshDiscovery(ctx))
 	eventually(t, func() bool { return ok(second.DiscoveryProviders(ctx))[0].Lookups > provider.Lookups })
-	same(t, ok(first.FeatureLevel(ctx)), 9)
+	same(t, ok(first.FeatureLevel(ctx)), 10)
 
 	say(ctx, second.Node, "", room, "kept")
 	id := ok(second.Cluster(ctx)).Self

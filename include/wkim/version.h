@@ -9,6 +9,6 @@
 #define WKIM_VERSION_NUMBER \
     (WKIM_VERSION_MAJOR * 10000 + WKIM_VERSION_MINOR * 100 + WKIM_VERSION_PATCH)
 /* The highest feature level that this version supports; see wkim_node_level. */
-#define WKIM_FEATURE_LEVEL 9
+#define WKIM_FEATURE_LEVEL 10
 
 #endif

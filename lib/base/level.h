@@ -11,6 +11,7 @@
 #define WK_LEVEL_FLOOR 9u
 #define WK_LEVEL_FLOOR_RELEASE "0.10.0" /* the first release that supports the floor */
 #define WK_LEVEL_FLOOR_MANUAL "docs/operations/upgrade.md#below-the-floor"
+#define WK_LEVEL_10 10u /* release 0.11 */
 #define WK_LEVEL_NEWEST ((unsigned)WKIM_FEATURE_LEVEL)
 
 /* A release as nodes tell it to each other.  It is only displayed; the level decides. */

@@ -13,7 +13,7 @@
 
 /* The newest number in a FORMAT file.  It rises with the feature level (level.h), so that older
  * programs refuse the store instead of calling its rows damaged.  README: how to add a field. */
-#define WK_STORE_FORMAT 11u
+#define WK_STORE_FORMAT 12u
 
 struct wk_conversion_host;
 struct wk_store;

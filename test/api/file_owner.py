@@ -216,7 +216,7 @@ class OwnerChecks(srv.Running):
         """The original may run a release that keeps none."""
         self.begin()
         self.original.stop()
-        self.write_mark(with_short_lease(self.read_mark()).replace(b"level 9", b"level 8"))
+        self.write_mark(re.sub(rb"level \d+", b"level 8", with_short_lease(self.read_mark())))
         heir = self.restored()
         await_trouble(heir, "attachments_unowned")
         file = self.ask_to_delete(heir)

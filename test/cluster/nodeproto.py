@@ -24,7 +24,7 @@ def frame(kind, body, cls=0, cut=0, length=None):
 
 def hello(node, **more):
     """What a node says of itself; `more` replaces fields."""
-    h = {"magic": 0x574b4c4b, "min": 2, "max": 2, "generation": 0, "level": 9, "cluster": bytes(16),
+    h = {"magic": 0x574b4c4b, "min": 2, "max": 2, "generation": 0, "level": 10, "cluster": bytes(16),
          "uuid": os.urandom(16), "boot": 1, "position": 0, "clock": 0, "dial": 1, "joins": 0, "token": 1, "notes": b"",
          **more}
     return struct.pack(">IHHHII16s16sQQQQQB16s", h["magic"], h["min"], h["max"], node, h["generation"], h["level"],

@@ -546,7 +546,7 @@ static void services_form_a_cluster()
     EVENTUALLY(first, cluster.remove(id).result());
     CHECK(second.close() && !listens(7022) && second.reload().error().code == WKIM_ESTOPPED);
     CHECK(first.history(room).get().at(0).payload == "kept");
-    CHECK(cluster.ready() && cluster.level() == 9 && cluster.slot_health()->size() == 4);
+    CHECK(cluster.ready() && cluster.level() == 10 && cluster.slot_health()->size() == 4);
     EVENTUALLY(first, cluster.check_ready());
     CHECK(cluster.status()->slots.at(3).replicas == std::vector<uint32_t>{1});
 

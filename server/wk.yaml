@@ -109,6 +109,7 @@ clients:
 # ---- client API and attachments ---------------------------------------------------------------
 clientApi:                        # clients call it with their own token (docs/features/client-api.md)
   #addr: 127.0.0.1:5400           # needs tokenAuthOn
+  #onSockets: false               # true: also reachable through the clients' WebSockets
   #origins: ["https://app.example.com"]
   #requestsPerSecond: 20          # per user and node
   #notifyCmd: false               # announce changes as commands, for the mobile SDKs
@@ -369,6 +370,7 @@ cluster:
 #backup:
 #  dir: /mnt/backups              # of `wkim-server backup NAME`; default: <rootDir>/backups
 storage:
+  #requireDataDir: false          # true: no start without the data, as when its disk is not mounted
   #sync: true                     # false: acknowledged messages may be lost when the machine fails
   #lockTimeout: 60s               # wait while another process uses dataDir; default: fail at once
   #segmentSize: 64MiB             # a log segment is closed beyond this

@@ -20,6 +20,7 @@
 #include "crypto/login.h"
 #include "config/changes.h"
 #include "config/compat.h"
+#include "config/data_folder.h"
 #include "config/first_start.h"
 #include "config/config.h"
 #include "node/admit.h"
@@ -267,6 +268,7 @@ static int node_open_storage(struct wkim_node *n, const struct wk_start_watch *w
         rc = wk_store_open(&n->store, path, &so, err);
     }
     if (rc == WKIM_OK) {
+        wk_data_folder_begun(n->data_dir);
         wk_store_check_rows(n->store, im_row_decodes);
         rc = wk_node_met_check_log(n, err);
     }

@@ -10,6 +10,7 @@
 
 #include "base/folder.h"
 #include "cluster/ballast.h"
+#include "config/data_folder.h"
 #include "node/data.h"
 #include "node/service/start.h"
 #include "store/fork.h"
@@ -37,8 +38,10 @@ int wk_node_lock(struct wkim_node *n, wkim_error *err)
 {
     char path[4200];
     char pid[32] = "";
-    const int rc = wk_node_make_dirs(n->data_dir, err);
+    int rc = wk_data_folder_check(n->cfg, n->data_dir, err);
 
+    if (rc == WKIM_OK)
+        rc = wk_node_make_dirs(n->data_dir, err);
     if (rc != WKIM_OK)
         return rc;
     (void)snprintf(path, sizeof(path), "%s/LOCK", n->data_dir);

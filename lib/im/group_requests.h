@@ -29,10 +29,11 @@ IM_REQUEST(im_group_change, IM_GROUP_CHANGE_FIELDS)
  * buckets: from level 6, a room's mute is stored as channel/mutes.h describes.
  * applications: from level 7, a JOIN that needs approval ends the actor's staying out.
  * entry_rows: from level 7, entries may get rows of their own (channel/entries.h).
+ * uninvites: from level 10, a REMOVE ends the invitation for the members whom it takes out.
  * A tagged field has no bytes while it is 0, so it may be set only if those before it are. */
 #define IM_GROUP_RULES_FIELDS(X) \
-    X(flag, current) X(flag, admins_mute) X(str, accounts) X(tagged, buckets) \
-    X(tagged, entry_rows) X(tagged, applications)
+    X(flag, current) X(tag1, uninvites) X(flag, admins_mute) X(str, accounts) \
+    X(tagged, buckets) X(tagged, entry_rows) X(tagged, applications)
 IM_REQUEST(im_group_rules, IM_GROUP_RULES_FIELDS)
 
 /* A change answers with str id and (str uid)* of those who were not added.  From level 7, an empty
@@ -84,9 +85,13 @@ IM_REQUEST(im_group_joining, IM_GROUP_JOINING_FIELDS)
     X(str, entries) X(tagged, part) X(bytes, invite)
 IM_REQUEST(im_roles, IM_ROLES_FIELDS)
 /* code: 16 random bytes as hexadecimal digits.  expires_s: Unix time, or 0 for never.  The flag
- * comes first, so that the first byte is never the tag of `part`. */
+ * comes first, so that the first byte is never the tag of `part`.
+ * removed: from level 10, a u64 digest of each user who was removed from the group while it had
+ * this invitation.  The list ends with the invitation. */
 #define IM_INVITE_CODE_BYTES 32
-#define IM_INVITE_FIELDS(X) X(flag, approval) X(varint, expires_s) X(str, code)
+#define IM_INVITE_REMOVED_MAX 10000 /* The next removal ends the invitation for everybody. */
+#define IM_INVITE_FIELDS(X) \
+    X(flag, approval) X(tag1_str, removed) X(varint, expires_s) X(str, code)
 IM_REQUEST(im_invite, IM_INVITE_FIELDS)
 /* An entry, for each user with a higher role or a mute, or who stays out.  absent: 0 for a member,
  * else 1, or from level 5 IM_STAYS_OUT: users cannot add them. */

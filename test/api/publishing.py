@@ -380,7 +380,7 @@ class Inviting(Way):
 
 
 class Joining(Way):
-    """The user is removed after the rule was imposed, and comes back with a code.  Others see the new member."""
+    """The user is removed after the rule was imposed, and comes back with a new code.  Others see the new member."""
 
     route, alone = "/group/join", True
 
@@ -396,13 +396,17 @@ class Joining(Way):
         members = self.s.server.call("GET", "/channel/subscribers?" + urllib.parse.urlencode(self.s.channel))[1]
         return self.mark(0) * (f'"{self.s.user}"' in json.dumps(members))
 
-    def request(self, text: str) -> dict[str, Any]:
+    def invite_again(self) -> str:
+        """A group that has ended makes no new code."""
         shut_out(self.s)
-        return {**self.s.channel, "code": self.code}
+        status, answer = self.s.server.post("/group/invite", self.s.channel)
+        return str(answer["code"] if status == 200 else self.code)
+
+    def request(self, text: str) -> dict[str, Any]:
+        return {**self.s.channel, "code": self.invite_again()}
 
     def library(self, node: Any, text: str) -> None:
-        shut_out(self.s)
-        node.groups.join(self.s.channel["channel_id"], self.code, login_uid=self.s.user)
+        node.groups.join(self.s.channel["channel_id"], self.invite_again(), login_uid=self.s.user)
 
 
 WAYS = {way.__name__.lower(): way for way in (Approach, Send, Reply, Batch, Typing, Edit, Delta, Snapshot, Ending, Like, Words, Name,

@@ -62,10 +62,10 @@ class Invitations(srv.Running, unittest.TestCase):
         enable_hints(client)
         return client
 
-    def command(self, *words):
+    def command(self, *words, code=0):
         done = subprocess.run([srv.PROGRAM, *words, "--config", self.server.config], capture_output=True, text=True,
                               timeout=120 * srv.PATIENCE, check=False)
-        self.assertEqual(done.returncode, 0, done.stdout + done.stderr)
+        self.assertEqual(done.returncode, code, done.stdout + done.stderr)
 
     def test_a_stranger_joins_and_only_admins_ever_see_the_code(self):
         hook = Receiver()
@@ -181,13 +181,46 @@ class Invitations(srv.Running, unittest.TestCase):
         self.assertEqual(self.bob.ok("/group/info", **g)["mute_until"], -1)
         self.ann.ok("/group/remove", **g, uids=["bob"])
         self.assertEqual(self.ann.ok("/group/add", **g, uids=["bob"]), {"skipped": []})
-        self.ann.ok("/group/remove", **g, uids=["bob"])
-        self.bob.ok("/group/join", **link)
         self.ann.ok("/group/remove", **g, uids=["bob"], ban=True)
-        self.assertEqual(self.bob.refusal("/group/join", **link), NO_ACCESS)
+        later = self.invite()
+        self.assertEqual(self.bob.refusal("/group/join", **later), NO_ACCESS)
         self.ann.ok("/group/unban", **g, uids=["bob"])
-        self.bob.ok("/group/join", **link)
+        self.bob.ok("/group/join", **later)
         self.assertEqual(self.count(), 2)
+
+    def test_a_removal_ends_the_invitation_for_that_user_alone(self):
+        self.start(clients={"newChatsPerHour": 100}, auth={"users": ["root:pwd:*"]}, jwt={"secret": "a secret for invitations"})
+        root = Manager([self.server], "root")
+        ways = {
+            "an admin": lambda g: self.ann.ok("/group/remove", **g, uids=["bob", "dan"]),
+            "a lifted ban": lambda g: [self.ann.ok(path, **g, uids=["bob"], **more)
+                                       for path, more in (("/group/remove", {"ban": True}), ("/group/unban", {}))],
+            "the back-end": lambda g: self.backend("/group/remove", **g, uids=["bob"]),
+            "the list": lambda g: self.backend("/channel/subscriber_remove", **g, subscribers=["bob", "dan"]),
+            "a new list": lambda g: self.backend("/channel/subscriber_add", **g, subscribers=["ann", "cat"], reset=1),
+            "the console": lambda g: root.post("channel/members/remove", **g, uids=["bob"])}
+        for way, remove in ways.items():
+            g, link = self.create("bob", "cat"), self.invite()
+            remove(g)
+            self.cat.ok("/group/leave", **g)
+            self.assertEqual([self.bob.refusal(path, **link) for path in BY_CODE], [NO_ACCESS] * 2, way)
+            for user in self.cat, self.dan:     # One has left by choice, and the other was never a member.
+                user.ok("/group/join", **link)
+            self.bob.ok("/group/join", **self.invite())
+
+    def test_a_removed_user_cannot_revive_the_invitation(self):
+        self.start()
+        for approval in False, True:
+            g, link = self.create("bob"), self.invite(approval=approval)
+            self.ann.ok("/group/remove", **g, uids=["bob"])
+            for stay_out in True, False:
+                srv.eventually(lambda g=g, stay_out=stay_out: self.bob.ok("/group/leave", **g, stay_out=stay_out))
+                self.assertEqual(self.bob.refusal("/group/join", **link), NO_ACCESS)
+            self.ann.ok("/group/add", **g, uids=["bob"])
+            for path in BY_CODE:    # A member's link still opens the group.
+                self.bob.ok(path, **link)
+            self.bob.ok("/group/leave", **g)
+            self.assertEqual(self.bob.refusal("/group/join", **link), NO_ACCESS)
 
     def test_a_pasted_code_works_with_what_surrounds_it(self):
         self.start()
@@ -307,7 +340,8 @@ class Invitations(srv.Running, unittest.TestCase):
 
     def test_a_backup_and_a_bundle_have_the_invitation_of_their_time(self):
         self.start()
-        g, link = self.create(), self.invite(expires_at=4_000_000_000)
+        g, link = self.create("cat"), self.invite(expires_at=4_000_000_000)
+        self.ann.ok("/group/remove", **g, uids=["cat"])
         self.ann.ok("/group/settings", **g, history="all")
         before, root = self.joining(self.ann), self.server.root
         self.command("backup", "monday")
@@ -322,9 +356,14 @@ class Invitations(srv.Running, unittest.TestCase):
         self.command("export", "--out", root / "bundle")
         shutil.rmtree(root / "data")
         self.command("import", root / "bundle")
-        self.command("import", "--merge", root / "bundle")
+        self.server.start()
+        self.dan.ok("/group/join", **link)
+        self.ann.ok("/group/remove", **g, uids=["dan"])
+        self.assertEqual(self.server.stop(), 0)
+        self.command("import", "--merge", root / "bundle", code=1)     # It reports that the group differs.
         self.server.start()
         self.assertEqual(self.joining(self.ann), before)
+        self.assertEqual([user.refusal("/group/join", **link) for user in (self.cat, self.dan)], [NO_ACCESS] * 2)
         self.bob.ok("/group/join", **link)
 
 

@@ -303,7 +303,7 @@ def join(w):
 def leave(w):
     channel, uid = w.pick((c, uid) for c in w.model.groups for uid in USERS if uid in c.members)
     w.change("/channel/subscriber_remove", {**channel.named(), "subscribers": [uid]})
-    del channel.members[uid]
+    channel.remove(uid)
     channel.follow_membership()
 
 
@@ -311,6 +311,8 @@ def leave(w):
 def replace_members(w):
     channel, uids = w.pick(w.model.groups), [WATCHER, *w.random.sample(USERS, 3)]
     w.change("/channel/subscriber_add", {**channel.named(), "subscribers": uids, "reset": 1})
+    for uid in {*channel.members} - {*uids}:
+        channel.remove(uid)
     channel.members = {uid: channel.members.get(uid, channel.last) for uid in uids}
     channel.follow_membership()
 

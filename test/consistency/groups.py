@@ -51,8 +51,10 @@ def apply(w, c, request):
         (c.silenced.add if body["mute_until"] else c.silenced.discard)(uid)
     elif route == "settings":
         c.settings = {key: body.get(key, value) for key, value in c.settings.items()}
-    elif route != "add":
+    elif route == "leave":
         c.members.pop(uid, None)
+    elif route == "remove":
+        c.remove(uid)
         c.denied = c.denied | ({uid} if body.get("ban") else set())
     elif uid not in c.denied:
         c.members.setdefault(uid, c.last)

@@ -88,12 +88,15 @@ def end_invitation(w):
 
 
 def outsider(w, c):
-    """A user who is not in the group.  If there is none, a member leaves."""
+    """A user who is not in the group.  If there is none, a member leaves, or is removed if they cannot."""
     uid = w.pick([uid for uid in USERS if uid not in c.members] or USERS)
-    if uid in c.members:
-        w.change("/channel/subscriber_remove", {**c.named(), "subscribers": [uid]})
+    if c.admits(uid):
+        w.change("/group/leave", {"channel_id": c.id, "login_uid": uid}, None)      # A repeat of it is refused.
         del c.members[uid]
-        c.follow_membership()
+    elif uid in c.members:
+        w.change("/channel/subscriber_remove", {**c.named(), "subscribers": [uid]})
+        c.remove(uid)
+    c.follow_membership()
     return uid
 
 

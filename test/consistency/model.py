@@ -118,6 +118,7 @@ class Channel:
     barred: set = field(default_factory=set)        # Model.muted itself, once there is an owner
     settings: dict = field(default_factory=lambda: {"who_adds": "admins", "who_sends": "all"})
     invitation: Invitation | None = None            # the valid one
+    uninvited: set = field(default_factory=set)     # (invitation, uid) for each member whom somebody has removed
 
     @property
     def owner(self):
@@ -147,7 +148,12 @@ class Channel:
                 and (self.role(uid) >= ADMIN or self.settings["who_adds"] == "all"))
 
     def accepts(self, invitation, uid):
-        return invitation == self.invitation and uid not in self.denied and not self.disbanded
+        return (invitation == self.invitation and uid not in self.denied and not self.disbanded
+                and (uid in self.members or (invitation, uid) not in self.uninvited))
+
+    def remove(self, uid):
+        if self.members.pop(uid, None) is not None and self.invitation:
+            self.uninvited.add((self.invitation, uid))
 
     @property
     def last(self):
@@ -274,7 +280,7 @@ class Model:
             channel.suspended.pop(uid, None)
             channel.reads.pop(uid, None)
             if channel.type == GROUP:
-                channel.members.pop(uid, None)
+                channel.remove(uid)
                 channel.hand_over()
             elif uid in channel.members:
                 channel.erased_through[uid] = channel.last

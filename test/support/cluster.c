@@ -238,6 +238,7 @@ int cl_try_up(struct cl *c)
                             .n_shards = c->opt.shards,
                             .node_id = c->opt.node_id,
                             .log = &c->log,
+                            .level = &c->level,
                             .token_auth = c->opt.token_auth,
                             .allowlist_off_of_person = !c->opt.strict_allow,
                             .idempotent = !c->opt.not_idempotent,

@@ -259,7 +259,7 @@ static void op_list(struct commands *c, struct wk_buf *out)
 {
     put_key(c, out);
     wk_buf_u8(out, (uint8_t)(one_of(c, 20) ? roll(256) : 1 + roll(3)));
-    wk_buf_u8(out, (uint8_t)(1 + roll(4) + (one_of(c, 4) ? 0x80 : 0) + (c->drawn % 2 ? 0x40 : 0)));
+    wk_buf_u8(out, (uint8_t)(1 + roll(4) + (one_of(c, 4) ? 0x80 : 0) + (c->drawn % 2 ? 0x48 : 0)));
     wk_buf_u64(out, c->now_ms);
     put_uids(c, out);
 }

@@ -70,6 +70,7 @@ void commands_group_change(struct commands *c, struct wk_buf *out)
     }
     const struct im_heir heir = im_heir_of(WK_LIT("u1"), r.who_sends);
     const struct im_group_rules rules = { .current = true,
+                                          .uninvites = r.action == WKIM_GROUP_REMOVE && r.who_adds,
                                           .admins_mute = r.webhook,
                                           .accounts = wk_slice(&heir, sizeof(heir)) };
     im_group_change_encode(out, &r);

@@ -54,6 +54,7 @@ enum wk_call_result im_list_has_handle(struct im_slot *is, struct wk_call *c);
 #define IM_LIST_EXACT 0x40 /* likewise, from feature level 3 */
 #define IM_LIST_SUSPENDS 0x20 /* likewise, from level 4 */
 #define IM_LIST_WEBHOOK 0x10  /* likewise */
+#define IM_LIST_UNINVITES 0x08 /* likewise, from level 10 */
 struct im_list_change {
     struct wk_channel_key key;
     uint8_t list, op;
@@ -61,6 +62,7 @@ struct im_list_change {
     bool exact;      /* conversations follow all lists together: IM_LIST_EXACT */
     bool suspends;   /* a denied member's conversation is kept: IM_LIST_SUSPENDS */
     bool webhook;    /* a new owner is a group.change: IM_LIST_WEBHOOK */
+    bool uninvites;  /* the group's invitation ends for removed members: IM_LIST_UNINVITES */
     size_t op_at;    /* offset of the op in the request */
     uint64_t now_ms;
     wkim_slice uids; /* repeated str */

@@ -4,6 +4,8 @@
 #include <wkim/channel.h>
 #include "im/channel/readers.h"
 #include "im/channel/revision.h"
+#include "im/channel/roles.h"
+#include "im/level.h"
 #include "im/outbox.h"
 #include "im/request.h"
 
@@ -21,7 +23,9 @@ int im_list_parse(struct im_list_change *ch, wkim_slice in, bool source, size_t 
     ch->exact = ch->op & IM_LIST_EXACT;
     ch->suspends = ch->op & IM_LIST_SUSPENDS;
     ch->webhook = ch->op & IM_LIST_WEBHOOK;
-    ch->op &= (uint8_t)~(IM_LIST_QUIET | IM_LIST_EXACT | IM_LIST_SUSPENDS | IM_LIST_WEBHOOK);
+    ch->uninvites = ch->op & IM_LIST_UNINVITES;
+    ch->op &= (uint8_t)~(IM_LIST_QUIET | IM_LIST_EXACT | IM_LIST_SUSPENDS | IM_LIST_WEBHOOK |
+                         IM_LIST_UNINVITES);
     const bool tagged = wk_cursor_left(&c) && *c.p == IM_TAG && wk_cursor_u8(&c);
     ch->accounts = tagged ? wk_cursor_str(&c) : WK_LIT("");
     ch->now_ms = wk_cursor_u64(&c);
@@ -67,6 +71,8 @@ enum wk_call_result im_list_change_handle(struct im_slot *is, struct wk_call *c)
         (uint8_t)(ch.op | (ch.quiet ? IM_LIST_QUIET : 0) | IM_LIST_EXACT | IM_LIST_SUSPENDS);
     if (im_pending_wanted(is->im, IM_PENDING_GROUP))
         c->in->p[ch.op_at] |= IM_LIST_WEBHOOK;
+    if (im_level(is->im) >= WK_LEVEL_10)
+        c->in->p[ch.op_at] |= IM_LIST_UNINVITES;
     return WK_CALL_PROPOSE;
 }
 
@@ -278,6 +284,9 @@ int im_list_apply(struct im_slot *is, struct wk_txn *txn, const struct im_comman
         l.channel->source_serial = 0; /* an erasure removes members that the source still names */
     if (rc == WKIM_OK && (l.added.oom || l.removed.oom))
         rc = WKIM_ENOMEM;
+    if (rc == WKIM_OK && c.uninvites && c.list == WK_LIST_SUBSCRIBER && l.removed.n)
+        rc = im_roles_uninvite(&(struct im_roles_edit){ .is = is, .txn = txn, .ch = l.channel },
+                               wk_buf_slice(&l.removed));
     if (rc == WKIM_OK) {
         struct wk_row_channel *row = &l.channel->row;
         im_list_count(row, c.list, (*slot)->n);

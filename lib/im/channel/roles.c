@@ -187,6 +187,32 @@ int im_roles_store(const struct im_roles_edit *e, struct im_roles roles, struct 
     return roles_update(e, roles, change, &nobody);
 }
 
+int im_roles_uninvite(const struct im_roles_edit *e, wkim_slice uids)
+{
+    struct im_roles roles = im_roles_from(wk_blob_slice(e->ch->roles));
+    struct im_invite invite = im_invite_at(roles.invite, 0);
+    struct wk_buf removed = WK_BUF_INIT, bytes = WK_BUF_INIT;
+
+    if (!invite.code.n)
+        return WKIM_OK;
+    wk_buf_bytes(&removed, invite.removed.p, invite.removed.n);
+    for (struct wk_cursor c = wk_cursor(uids); wk_cursor_left(&c) && !c.bad;) {
+        const wkim_slice uid = wk_cursor_str(&c);
+
+        if (!im_invite_has_removed(invite, uid))
+            wk_buf_u64(&removed, im_invite_digest(invite, uid));
+    }
+    invite.removed = wk_buf_slice(&removed);
+    /* An invitation that cannot remember a removal would admit that user, so it ends. */
+    if (removed.n / sizeof(uint64_t) <= IM_INVITE_REMOVED_MAX)
+        im_invite_encode(&bytes, &invite);
+    roles.invite = wk_buf_slice(&bytes);
+    const int rc = removed.oom || bytes.oom ? WKIM_ENOMEM : roles_save(e, roles);
+    wk_buf_fini(&removed);
+    wk_buf_fini(&bytes);
+    return rc;
+}
+
 /* ---- the next owner -------------------------------------------------------------------------- */
 
 struct im_heir im_heir_of(wkim_slice uid, enum im_heir_class cls)

@@ -13,6 +13,9 @@
 struct im_roles im_roles_from(wkim_slice row);
 bool im_roles_valid(uint8_t channel_type, wkim_slice row);
 bool im_invite_valid(wkim_slice bytes); /* exactly one im_invite, expired or not */
+/* Whether this user has been removed from the group since the invitation was made. */
+bool im_invite_has_removed(struct im_invite invite, wkim_slice uid);
+uint64_t im_invite_digest(struct im_invite invite, wkim_slice uid); /* for its list `removed` */
 /* Why this cannot be the link of a group, or NULL.  An empty one can. */
 const char *im_group_url_problem(wkim_slice url);
 /* The key of the row with this `part`.  That of the main row is a prefix of all the others. */
@@ -68,6 +71,8 @@ struct im_roles_edit {
 };
 /* Stores `roles`, with `change` in place of its user's entry unless the uid is empty. */
 int im_roles_store(const struct im_roles_edit *e, struct im_roles roles, struct im_entry change);
+/* Ends the group's invitation, if it has one, for these users: (str uid)*. */
+int im_roles_uninvite(const struct im_roles_edit *e, wkim_slice uids);
 /* Must follow every change of the subscribers or the deny list.  1: the group has a new owner.
  * The invitation ends with the last member, or a stranger could take the empty group over.
  * changed: (str uid)* of all who may have joined or left, or NULL if that can be anybody. */

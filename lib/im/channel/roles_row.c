@@ -32,7 +32,26 @@ bool im_invite_valid(wkim_slice bytes)
     struct im_invite invite;
 
     return im_invite_next(&invite, &c) && !wk_cursor_left(&c) && bytes.p[0] <= 1 &&
-           invite.code.n == IM_INVITE_CODE_BYTES && wk_slice_is_utf8(invite.code);
+           invite.code.n == IM_INVITE_CODE_BYTES && wk_slice_is_utf8(invite.code) &&
+           invite.removed.n % sizeof(uint64_t) == 0 &&
+           invite.removed.n / sizeof(uint64_t) <= IM_INVITE_REMOVED_MAX;
+}
+
+/* The code is the seed, so a user's digests in two groups have nothing in common. */
+uint64_t im_invite_digest(struct im_invite invite, wkim_slice uid)
+{
+    return wk_hash64(uid.p, uid.n, wk_hash64(invite.code.p, invite.code.n, 0));
+}
+
+bool im_invite_has_removed(struct im_invite invite, wkim_slice uid)
+{
+    const uint64_t digest = im_invite_digest(invite, uid);
+
+    for (struct wk_cursor c = wk_cursor(invite.removed); wk_cursor_left(&c) >= sizeof(digest);) {
+        if (wk_cursor_u64(&c) == digest)
+            return true;
+    }
+    return false;
 }
 
 const char *im_group_url_problem(wkim_slice url)

@@ -5,6 +5,7 @@
 #include "im/actor.h"
 #include "im/charge.h"
 #include "im/history_requests.h"
+#include "im/level.h"
 #include "im/message/check.h"
 #include "im/relation.h"
 
@@ -33,7 +34,7 @@ static void admit_propose(struct im_slot *is, struct wk_call *c, struct im_group
     /* A racing change can make anybody the owner.  With one entry, at least the mutes count then.
      */
     const struct im_heir nobody = { .cls = IM_HEIR_UNSEEN };
-    const struct im_group_rules rules =
+    struct im_group_rules rules =
         admit_rules(is->im, accounts.n ? accounts : wk_slice(&nobody, sizeof(nobody)));
     struct wk_buf in = WK_BUF_INIT;
 
@@ -42,6 +43,7 @@ static void admit_propose(struct im_slot *is, struct wk_call *c, struct im_group
         im_propose_next(is, c, IM_TRIM, &in);
         return;
     }
+    rules.uninvites = r.action == WKIM_GROUP_REMOVE && im_level(is->im) >= WK_LEVEL_10;
     r.strangers_plus_1 = 0;
     r.now_ms = im_wall_ms(is->im);
     r.quiet = is->im->opt.conversations_off;

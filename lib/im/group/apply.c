@@ -26,6 +26,7 @@ static int apply_list(struct change *x, uint8_t list, uint8_t op)
                                            .op = op,
                                            .quiet = x->r.quiet,
                                            .exact = true,
+                                           .uninvites = x->rules.uninvites,
                                            .now_ms = x->r.now_ms,
                                            .uids = wk_buf_slice(&x->affected) };
 

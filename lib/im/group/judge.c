@@ -164,9 +164,12 @@ static int judge_invited(const struct im_channel *ch, const struct im_group_chan
     if (!im_group_code_admits(&ch->row, roles, r->code, r->now_ms) ||
         im_members_has(ch->lists[WK_LIST_DENY], r->actor))
         return IM_GROUP_NOT_INVITED;
-    if (im_group_may_join(ch, r->actor) && im_invite_at(roles.invite, r->now_ms).approval)
-        return IM_GROUP_NEEDS_APPROVAL;
-    return judge_joins(ch, r->uids);
+    if (!im_group_may_join(ch, r->actor)) /* a member already */
+        return WKIM_OK;
+    const struct im_invite invite = im_invite_at(roles.invite, r->now_ms);
+    if (im_invite_has_removed(invite, r->actor))
+        return IM_GROUP_NOT_INVITED;
+    return invite.approval ? (int)IM_GROUP_NEEDS_APPROVAL : judge_joins(ch, r->uids);
 }
 
 static int judge_entry(const struct im_channel *ch, const struct im_group_change *r)

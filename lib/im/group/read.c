@@ -218,12 +218,19 @@ static int read_describe(struct im_slot *is, struct wk_call *c, const struct wk_
     return c->out.oom ? WKIM_ENOMEM : rc;
 }
 
-static int read_deny_list(struct wk_store *store, uint32_t slot, const struct im_group_query *r)
+/* Whether a valid code is one for this user, as judge_invited decides it for a join. */
+static int read_invited(struct wk_store *store, uint32_t slot, const struct im_group_query *r,
+                        struct im_invite invite)
 {
     struct wk_row_member member;
-    const int rc = wk_member_get(store, slot, &r->key, WK_LIST_DENY, r->uid, &member);
+    int rc = wk_member_get(store, slot, &r->key, WK_LIST_DENY, r->uid, &member);
 
-    return rc == WKIM_OK ? IM_GROUP_NOT_INVITED : rc == WKIM_ENOTFOUND ? WKIM_OK : rc;
+    if (rc != WKIM_ENOTFOUND)
+        return rc == WKIM_OK ? IM_GROUP_NOT_INVITED : rc;
+    if (!im_invite_has_removed(invite, r->uid))
+        return WKIM_OK;
+    rc = wk_member_get(store, slot, &r->key, WK_LIST_SUBSCRIBER, r->uid, &member);
+    return rc == WKIM_ENOTFOUND ? IM_GROUP_NOT_INVITED : rc;
 }
 
 static void read_preview(struct im_slot *is, struct wk_call *c)
@@ -243,7 +250,7 @@ static void read_preview(struct im_slot *is, struct wk_call *c)
         (rc == WKIM_OK && !im_group_code_admits(&row, roles, r.code, im_wall_ms(is->im))))
         rc = IM_GROUP_NOT_INVITED;
     if (rc == WKIM_OK && r.uid.n)
-        rc = read_deny_list(store, c->slot, &r);
+        rc = read_invited(store, c->slot, &r, im_invite_at(roles.invite, 0));
     im_group_result(c, rc == WKIM_OK ? read_describe(is, c, &r.key, &row, roles) : rc);
     wk_buf_fini(&bytes);
 }

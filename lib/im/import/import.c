@@ -219,6 +219,14 @@ static int import_if_unchanged(struct import *i)
     return i->what == IM_IMPORT_CHANNEL ? import_channel(i) : WKIM_EPROTO;
 }
 
+/* An older copy of the same invitation must not admit those who have been removed since. */
+static wkim_slice import_later_invite(wkim_slice here, wkim_slice imported)
+{
+    const struct im_invite a = im_invite_at(here, 0), b = im_invite_at(imported, 0);
+
+    return wk_slice_eq(a.code, b.code) && a.removed.n > b.removed.n ? here : imported;
+}
+
 /* A group that has an owner here keeps one, also if the row names none. */
 static int import_group(struct import *i)
 {
@@ -233,6 +241,7 @@ static int import_group(struct import *i)
     if (roles.part >= IM_ROLES_FIRST_BUCKET)
         return im_mutes_import(&e, roles);
     roles.owned |= here.owned;
+    roles.invite = import_later_invite(here.invite, roles.invite);
     roles.part = here.part > roles.part ? here.part : roles.part;
     const wkim_slice kept_owner = im_roles_owner(roles).n ? WK_LIT("") : im_roles_owner(here);
     rc = im_roles_store(&e, roles, im_roles_find(here, kept_owner));

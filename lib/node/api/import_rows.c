@@ -2,6 +2,7 @@
 #include "node/api/import.h"
 #include <wkim/channel.h>
 #include "base/hash.h"
+#include "base/level.h"
 #include "base/limits.h"
 #include "im/channel/roles.h"
 #include "im/flag_requests.h"
@@ -193,7 +194,16 @@ static int import_group(struct importing *i, const struct wk_item *item)
 {
     if (!im_roles_valid(item->channel_type, item->value))
         return import_leave_out(i, item, "its value is not the roles of a group");
-    const struct im_roles roles = im_roles_from(item->value);
+    struct im_roles roles = im_roles_from(item->value);
+    /* Without its list of removed users, the invitation would admit them. */
+    if (im_invite_at(roles.invite, 0).removed.n && wkim_node_level(i->node) < WK_LEVEL_10) {
+        const int rc =
+            import_leave_out(i, item, "only its invitation: that needs `wkim-server upgrade`");
+
+        if (rc != WKIM_OK)
+            return rc;
+        roles.invite.n = 0;
+    }
     im_channel_key_encode(&i->row, item->channel_type, item->channel_id);
     im_roles_encode(&i->row, &roles);
     return import_put(i, item, IM_IMPORT_GROUP);

@@ -20,8 +20,6 @@
 #define WK_CONN_UNACKED_MAX 1000          /* RECVs awaiting RECVACK per connection */
 #define WK_CONN_UNACKED_BURST 8000        /* for a moment; above what visitors may send at once */
 #define WK_CONN_UNACKED_BYTES_MAX 16777216 /* of these messages, which stay in memory */
-#define WK_KEPT_BYTES_MAX 67108864u /* of a shard: messages that clients may lack */
-#define WK_FANOUT_BACKLOG_BYTES_MAX 67108864 /* messages that wait behind long deliveries */
 #define WK_ID_BYTES_MAX 4096              /* an id as stored; device id, client_msg_no in the API */
 #define WK_CHANNEL_ID_BYTES_MAX 4089      /* WK_ID_BYTES_MAX less the suffix "____cmd" */
 #define WK_UID_BYTES_MAX 2044             /* the id of a person channel holds two uids */

@@ -13,7 +13,6 @@
 #include "quota/shares.h"
 
 #define REQUEST_MS 10000
-#define LOG_CACHE_BYTES (64U << 20) /* of recent entries; older ones are read from the files */
 #define TIMERS_MIN 64 /* of a shard: arming so many never fails */
 
 static void cluster_runner_start(struct wk_shard *s, struct wk_post *p)
@@ -199,7 +198,7 @@ int wk_cluster_new(struct wk_cluster **out, const struct wk_cluster_options *opt
 {
     struct wk_cluster *c = wk_calloc(1, sizeof(*c));
     const uint64_t segment = opt->log_segment_bytes ? opt->log_segment_bytes : WK_WAL_SEGMENT_BYTES;
-    const uint64_t cache_bytes = wk_share_of_cache(wk_host_limits().memory, LOG_CACHE_BYTES);
+    const uint64_t cache_bytes = wk_shares_of(wk_host_limits()).bytes[WK_FOR_LOG_CACHE];
     struct wk_wal_writer_options wo = { .log = { .segment_bytes = segment,
                                                  .cache_bytes = cache_bytes,
                                                  .tell = cluster_log_file_told,

@@ -9,7 +9,6 @@
 #include "crypto/crypto.h"
 #include "quota/shares.h"
 
-#define CACHE_BYTES (32U << 20)
 #define FORMAT 6 /* raise it when the schema or the tokens change */
 
 /* No message of a span is more than `skew` milliseconds later than one with a higher seq.  `source`
@@ -198,9 +197,11 @@ static bool index_is_new(struct ft_db *db)
     return empty;
 }
 
-static void index_size_cache(struct ft_db *db)
+/* The writer and the first reader do most of the work. */
+static void index_size_cache(struct ft_db *db, const struct wk_fulltext *f)
 {
-    const uint64_t bytes = wk_share_of_cache(wk_host_limits().memory, CACHE_BYTES);
+    const uint64_t share = wk_shares_of(wk_host_limits()).bytes[WK_FOR_SEARCH];
+    const uint64_t bytes = db == &f->writer || db == &f->readers[0].db ? share : share / 4;
     char sql[48];
 
     (void)snprintf(sql, sizeof(sql), "PRAGMA cache_size = -%u", (unsigned)(bytes >> 10));
@@ -225,7 +226,7 @@ void ft_open(struct ft_db *db, const struct wk_fulltext *f)
                 "PRAGMA journal_size_limit = 1048576;"
                 "PRAGMA wal_autocheckpoint = 8192; PRAGMA temp_store = MEMORY;"
                 "PRAGMA secure_delete = ON");
-    index_size_cache(db);
+    index_size_cache(db, f);
     if (!db->error)
         db->error = ft_prefixes_register(db->sql);
     index_check_schema(db, f);

@@ -51,8 +51,6 @@ bool ft_reopen(struct wk_fulltext *f, bool rebuild)
 
         if (!f->writer.error) {
             ft_open(db, f);
-            if (i) /* the first connection does most of the work */
-                ft_exec(db, "PRAGMA cache_size = -8192");
             f->writer.error = db->error;
         }
         if (f->writer.error)

@@ -33,7 +33,6 @@ enum wk_webhook_target { WK_WEBHOOK_MAIN, WK_WEBHOOK_AGENT, WK_WEBHOOK_TARGETS }
 #define WK_WEBHOOK_BATCH_BYTES_MAX 1048576     /* records in one msg.notify, beyond the first */
 #define WK_WEBHOOK_TEXTS_MAX 4096              /* entries in one request with texts */
 #define WK_WEBHOOK_TEXTS_WAIT_MS 500           /* an entry waits this long for others */
-#define WK_WEBHOOK_OFFLINE_BYTES_MAX 67108864  /* lists in memory, with and without a row, each */
 #define WK_WEBHOOK_PARTS_MAX 64                /* slots in one msg.notify */
 #define WK_WEBHOOK_DEAD_MAX 256                /* rows given up at once */
 #define WK_WEBHOOK_ROW_BYTES 128               /* what a waiting row counts against queueMaxBytes */

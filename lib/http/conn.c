@@ -578,6 +578,7 @@ static int conn_add_to_body(struct wk_http_conn *c, wkim_slice data)
         cap *= 2;
     if (!r->head.chunked && cap > r->head.length)
         cap = (size_t)r->head.length;
+    cap = wk_quota_clamp(cap, (uint64_t)r->listener->body_max);
     if (cap > b->cap && (!conn_hold(c, cap) || !wk_bytes_grow(b, cap, data.n == r->head.length))) {
         conn_count(&conn_thread_of(c)->http->evicted);
         wk_req_refuse(r, 503, no_memory);

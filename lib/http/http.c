@@ -269,7 +269,7 @@ static int http_thread_init(struct wk_http_thread *t, struct wk_http *h, int fir
     wk_pool_init(&t->waiting[0]);
     wk_pool_init(&t->waiting[1]);
     t->conns_max = (size_t)(h->opt.conns_max / h->opt.threads) + 1;
-    t->waiting_max[0] = (size_t)(h->opt.memory_max / 8 / h->opt.threads);
+    t->waiting_max[0] = (size_t)(h->opt.bodies_max / 4 / h->opt.threads);
     t->waiting_max[1] = 3 * t->waiting_max[0];
     t->base = http_new_base();
     t->stop_fd = eventfd(0, EFD_NONBLOCK | EFD_CLOEXEC);

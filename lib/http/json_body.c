@@ -63,7 +63,7 @@ static size_t json_body_feed(void *out, size_t cap, void *user)
     if (needed > m->limit) {
         m->rc = WKIM_ETOOBIG;
     } else if (needed > covered) {
-        if (wk_http_memory_charge(m->r->thread->http, needed - covered, needed / SPARE_DIVISOR))
+        if (wk_req_memory_charge(m->r, needed - covered, needed / SPARE_DIVISOR))
             m->r->root_bytes += needed - covered;
         else
             m->rc = WKIM_ENOMEM;
@@ -78,7 +78,7 @@ static size_t json_body_feed(void *out, size_t cap, void *user)
 
 int wk_json_body_parse(struct wk_req *r, const char *text, size_t n, json_error_t *error)
 {
-    const size_t budget = (size_t)r->thread->http->opt.memory_max / 2;
+    const size_t budget = (size_t)r->thread->http->opt.alone_max / 2;
     const size_t own = PARSED_MAX + 4 * n, all = budget - budget / SPARE_DIVISOR;
     struct meter m = { .r = r, .text = text, .left = n, .limit = own < all ? own : all };
 

@@ -15,12 +15,11 @@ struct wk_chunk {
 #define CHUNK_BYTES 4032u
 #define CHUNK_BYTES_MAX ((size_t)1 << 20) /* malloc gives blocks of this size back to the system */
 #define SPARE_CHUNKS_MAX 64 /* of CHUNK_BYTES, zeroed, kept by a thread for its next requests */
+#define ALONE_DIVISOR 4 /* Below this part of the limit, the other requests hold little. */
 
-/* The first chunk of a request counts for its connection, the others count against
- * limits.maxHttpMemory. */
-int wk_http_memory_charge(struct wk_http *h, size_t cap, size_t spare)
+static int memory_charge(struct wk_http *h, int64_t max, size_t cap, size_t spare)
 {
-    int64_t n = (int64_t)cap, most = h->opt.memory_max / 2 - (int64_t)spare;
+    int64_t n = (int64_t)cap, most = max / 2 - (int64_t)spare;
 
     if (atomic_fetch_add_explicit(&h->memory, n, memory_order_relaxed) + n <= most)
         return 1;
@@ -28,12 +27,34 @@ int wk_http_memory_charge(struct wk_http *h, size_t cap, size_t spare)
     return 0;
 }
 
+int wk_http_memory_charge(struct wk_http *h, size_t cap, size_t spare)
+{
+    return memory_charge(h, h->opt.memory_max, cap, spare);
+}
+
+/* The first chunk of a request counts for its connection, the others count against
+ * limits.maxHttpMemory. */
+int wk_req_memory_charge(struct wk_req *r, size_t cap, size_t spare)
+{
+    struct wk_http *h = r->thread->http;
+
+    if (wk_http_memory_charge(h, cap, spare))
+        return 1;
+    int64_t others =
+        atomic_load_explicit(&h->memory, memory_order_relaxed) - (int64_t)r->root_bytes;
+
+    for (const struct wk_chunk *c = r->memory; c && c->next; c = c->next)
+        others -= (int64_t)c->cap;
+    return others <= h->opt.memory_max / ALONE_DIVISOR &&
+           memory_charge(h, h->opt.alone_max, cap, spare);
+}
+
 static struct wk_chunk *memory_new_chunk(struct wk_req *r, size_t cap)
 {
     struct wk_http_thread *t = r->thread;
     struct wk_chunk *c = r->away ? NULL : t->spare;
 
-    if (r->memory && !wk_http_memory_charge(t->http, cap, 0))
+    if (r->memory && !wk_req_memory_charge(r, cap, 0))
         return NULL;
     if (cap == CHUNK_BYTES && c) {
         t->spare = c->next;

@@ -6,6 +6,8 @@
 
 /* Counts bytes against limits.maxHttpMemory.  0: fewer than `spare` bytes would be left. */
 int wk_http_memory_charge(struct wk_http *h, size_t cap, size_t spare);
+/* The same for a request, which may exceed the limit while the others hold little. */
+int wk_req_memory_charge(struct wk_req *r, size_t cap, size_t spare);
 /* Frees all memory that wk_req_alloc gave to r. */
 void wk_req_free_memory(struct wk_req *r);
 /* Frees the memory that a thread keeps for its next requests.  Call when the thread ends. */

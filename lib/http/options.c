@@ -84,7 +84,7 @@ static void options_read_threads(struct wk_http_options *o, const wkim_config *c
 {
     const bool fixed_memory = wkim_config_is_set(cfg, "limits.maxHttpMemory");
     const int64_t default_memory = 160 << 20, least_connections = 1000;
-    const uint64_t share = wk_shares_of(wk_host_limits().memory).http;
+    const uint64_t share = wk_shares_of(wk_host_limits()).bytes[WK_FOR_HTTP_READS];
     const int64_t memory = fixed_memory ? o->memory_max : (int64_t)share;
     int64_t threads = wk_thread_counts(wk_host_limits()).http;
 
@@ -99,15 +99,31 @@ static void options_read_threads(struct wk_http_options *o, const wkim_config *c
 
 /* Half of the memory is for connections that wait for their client, in equal parts for the threads;
  * the other half is for requests under way.  The largest body must fit, and parsing it takes up to
- * six times its size.  Reads need no such minimum, because an idle node gives any response. */
-static void options_read_bounds(struct wk_http_options *o, const wkim_config *cfg)
+ * six times its size.  A small node cannot keep that much free, so by default it takes such bodies
+ * one at a time.  Reads need no minimum, because an idle node gives any response. */
+static void options_read_memory(struct wk_http_options *o, const wkim_config *cfg)
 {
-    int64_t least = o->body_max * (o->threads > 4 ? 4 * o->threads : 16);
-    struct rlimit files;
+    const struct wk_shares shares = wk_shares_of(wk_host_limits());
+    const int64_t least = o->body_max * (o->threads > 4 ? 4 * o->threads : 16);
+    const bool is_chosen = wkim_config_is_set(cfg, "limits.maxHttpMemory") ||
+                           wkim_config_is_set(cfg, "limits.maxHttpBody") || o->threads > 1;
 
     o->reads_max = o->memory_max;
-    if (o->memory_max < least)
-        o->memory_max = least;
+    o->alone_max = o->memory_max < least ? least : o->memory_max;
+    o->memory_max = o->alone_max;
+    o->bodies_max = o->alone_max / 2;
+    if (is_chosen)
+        return;
+    o->memory_max =
+        (int64_t)wk_quota_clamp((uint64_t)o->memory_max, 2 * shares.bytes[WK_FOR_HTTP_PARSED]);
+    o->bodies_max =
+        (int64_t)wk_quota_clamp((uint64_t)o->bodies_max, shares.bytes[WK_FOR_HTTP_BODIES]);
+}
+
+static void options_read_bounds(struct wk_http_options *o, const wkim_config *cfg)
+{
+    struct rlimit files;
+
     if (getrlimit(RLIMIT_NOFILE, &files) != 0)
         files.rlim_cur = 1024;
     if (files.rlim_cur / 4 < (rlim_t)o->conns_max)
@@ -131,6 +147,7 @@ int wk_http_options_read(struct wk_http_options *o, const wkim_config *cfg, wkim
     o->manager_on = options_is_on(cfg, "manager.on");
     options_read_texts(o, cfg);
     options_read_threads(o, cfg);
+    options_read_memory(o, cfg);
     options_read_bounds(o, cfg);
     for (enum wk_compat i = 0; i < WK_COMPAT_SWITCHES; i++)
         o->compat[i] = wk_compat(cfg, i);

@@ -7,6 +7,10 @@
  * does not fit, here or in a slot, it is set aside: all that it has read is freed, and it waits.
  * When there is room, it gets a permit and runs again from the start, credentials included.
  *
+ * A response on a WebSocket waits until its client pulls it.  It then counts against that
+ * connection like all other output (node/conn/memory.c), and holds up only its own user's
+ * further reads.
+ *
  * What always holds:
  *   - A waiting request holds no read memory and no permit, and a running one never waits for
  *     memory.  So requests cannot block each other for good, however many calls they make.
@@ -24,6 +28,9 @@
 #define OWNER_VISITORS 1
 /* One user's reads may hold an eighth of limits.maxHttpMemory. */
 #define OWNER_DIVISOR 8
+/* When all responses take a quarter of it, each user has one long response at a time.  That is less
+ * than users may fill, so those who do not take their responses leave room for everybody else. */
+#define CROWDED_DIVISOR 4
 /* A reply counts three times: as itself, as its text in base64, and as a growing buffer. */
 #define COPIES 3
 /* A thread has one permit for users for each 40 MiB of its part of the limit, and at most four. */
@@ -51,7 +58,28 @@ void wk_holding_set(struct wk_http *h, struct wk_holding *holding, size_t bytes)
     if (holding->owner && bytes != holding->bytes)
         atomic_fetch_add_explicit(&h->owned[holding->owner], bytes - holding->bytes,
                                   memory_order_relaxed);
-    wk_read_memory_set(reading_memory(h), &holding->bytes, bytes);
+    if (!holding->is_passed_on) {
+        wk_read_memory_set(reading_memory(h), &holding->bytes, bytes);
+        return;
+    }
+    atomic_fetch_add_explicit(&h->passed_on, bytes - holding->bytes, memory_order_relaxed);
+    holding->bytes = bytes;
+}
+
+void wk_holding_pass_on(struct wk_http *h, struct wk_holding *holding)
+{
+    size_t counted = holding->bytes;
+
+    WK_ASSERT(!holding->is_passed_on);
+    holding->is_passed_on = true;
+    atomic_fetch_add_explicit(&h->passed_on, counted, memory_order_relaxed);
+    wk_read_memory_set(reading_memory(h), &counted, 0);
+}
+
+size_t wk_holdings_bytes(const struct wk_http *h)
+{
+    return atomic_load_explicit(&reading_memory(h)->used, memory_order_relaxed) +
+           atomic_load_explicit(&h->passed_on, memory_order_relaxed);
 }
 
 static bool reading_fits(const struct wk_req *r, size_t bytes)
@@ -65,7 +93,9 @@ static bool reading_fits(const struct wk_req *r, size_t bytes)
         return wk_read_memory_fits(reading_memory(h), WK_CLASS_BACKEND, own->bytes, bytes);
     const size_t others =
         atomic_load_explicit(&h->owned[own->owner], memory_order_relaxed) - own->bytes;
-    const bool over_quota = others && others + bytes > (size_t)h->opt.reads_max / OWNER_DIVISOR;
+    const size_t max = (size_t)h->opt.reads_max;
+    const bool is_crowded = wk_holdings_bytes(h) + bytes > max / CROWDED_DIVISOR + own->bytes;
+    const bool over_quota = others && (is_crowded || others + bytes > max / OWNER_DIVISOR);
 
     return !over_quota && wk_read_memory_fits(reading_memory(h), WK_CLASS_USER, own->bytes, bytes);
 }

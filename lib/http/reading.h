@@ -21,6 +21,7 @@ struct wk_req;
 struct wk_holding {
     size_t bytes;
     uint16_t owner; /* 0: the back-end or an operator */
+    bool is_passed_on; /* The bytes count for their owner, but no longer as read memory. */
 };
 
 enum wk_reading_state {
@@ -53,6 +54,10 @@ struct wk_readings {
 
 /* Changes what is counted to `bytes`, whether or not they fit.  Any thread may call it. */
 void wk_holding_set(struct wk_http *h, struct wk_holding *holding, size_t bytes);
+/* Takes the bytes out of the read memory, because they count against a WebSocket from now on. */
+void wk_holding_pass_on(struct wk_http *h, struct wk_holding *holding);
+/* Returns the bytes of all reads, with those that were passed on. */
+size_t wk_holdings_bytes(const struct wk_http *h);
 
 /* Call before a request runs for the first time. */
 void wk_reading_begin(struct wk_req *r, bool may_wait);

@@ -41,6 +41,8 @@ struct wk_http_options {
     int64_t body_max;     /* bytes */
     int64_t requests_max; /* under way, per thread */
     int64_t memory_max;   /* bytes of all requests that are not answered */
+    int64_t alone_max;    /* replaces that for one request while the others hold little */
+    int64_t bodies_max;   /* bytes of the connections that wait for their client */
     int64_t reads_max;    /* bytes of all responses to reads */
     int64_t conns_max;    /* connections */
     uint64_t files_below; /* a socket with this number or above needs another one to go */
@@ -181,6 +183,7 @@ struct wk_http {
     _Atomic uint64_t stalled;     /* of these, clients that stopped reading their response */
     _Atomic uint64_t reads_waiting, reads_delayed; /* now, and since the start */
     _Atomic size_t owned[WK_READING_OWNERS]; /* of the read memory, by owner; reading.c */
+    _Atomic size_t passed_on;                /* of those, what counts against WebSockets instead */
     uint64_t owner_seed;
     _Atomic int64_t memory;       /* bytes of requests under way, beside their bodies */
     _Atomic uint64_t bytes_in, bytes_out; /* bodies */

@@ -147,7 +147,7 @@ struct im_options {
     struct im_client_rules clients;
     bool idempotent;
     uint64_t idle_channels_max; /* cached channel objects per slot */
-    uint64_t fanout_bytes_max;  /* waiting for long lists; 0: WK_FANOUT_BACKLOG_BYTES_MAX */
+    uint64_t fanout_bytes_max;  /* waiting for long lists; 0: its row in quota/shares.def */
     /* For simulations, in which work takes no time: pieces of heavy deliveries are tiny and so far
      * apart, so that faults come in the middle of them.  0: they are not. */
     uint32_t piece_pause_ms;

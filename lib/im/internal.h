@@ -30,6 +30,7 @@
 #include "im/restored.h"
 #include "quota/bucket.h"
 #include "quota/rates.h"
+#include "quota/shares.h"
 
 enum im_table {
 #define IM_TABLE(name, number, ...) IM_TABLE_##name = (number),
@@ -217,6 +218,7 @@ struct im_slot {
     uint64_t read_bytes;       /* by the shard itself, for channels: see im_count_read */
     size_t msgno_bytes;        /* of their im_msgnos */
     uint64_t lru_weight;       /* their number, where a heavy one counts as several */
+    uint64_t channel_bytes;    /* its part of im_shard.channel_bytes */
     /* Of the round under way; empty between rounds. */
     struct im_fresh *fresh;
     size_t n_fresh, cap_fresh;
@@ -381,6 +383,7 @@ struct im_shard {
     struct im_window *window;  /* deliver/window.c */
     struct wk_list told;       /* deliver/delivery.c */
     size_t kept_bytes;         /* of im_slot.kept */
+    uint64_t channel_bytes;    /* of its slots' channels, when each was last trimmed */
     struct im_had had;         /* messages that clients of this node were given of late */
     struct wk_list mirrors;    /* deliver/mirror.c */
     struct wk_bucket copies[WK_CLASSES], reads[WK_CLASSES], rows[WK_CLASSES];
@@ -401,6 +404,7 @@ struct im_shard {
 #define IM_MEMBER_CELLS 4096
 struct im {
     struct im_options opt;
+    struct wk_shares shares;
     bool ending; /* the shards have stopped: nothing is handed over any more */
     bool alone;  /* there can be no other nodes: nothing is kept, asked or confirmed for them */
     _Atomic uint64_t event_streams, event_bytes; /* in memory */

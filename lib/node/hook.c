@@ -10,6 +10,7 @@
 #include "node/hook_request.h"
 #include "node/hook_rows.h"
 #include "node/reply.h"
+#include "quota/shares.h"
 
 #define FOCUS_MAX 64
 #define HELD_LOOK_MS 250
@@ -511,7 +512,8 @@ static struct wk_webhook_options hook_options(struct wk_node_hook_machine *h)
         .in_flight_max = workers ? (uint32_t)workers : 1,
         .rows_max = wk_quota_share(rows, quota->webhook_row_share) + 1,
         .offline_bytes_max =
-            wk_quota_share(WK_WEBHOOK_OFFLINE_BYTES_MAX / n->n_shards, quota->webhook_memory_share),
+            wk_quota_share(wk_shares_of(wk_host_limits()).bytes[WK_FOR_WEBHOOK_LISTS] / n->n_shards,
+                           quota->webhook_memory_share),
         .accepted = (h - (size_t)h->cls * n->n_shards)->accepted,
         .agent = hook_filled(n, "agent.webhook.httpAddr"),
     };

@@ -59,19 +59,16 @@ static uint64_t node_number(const wkim_config *cfg, const char *key)
     return v > 0 ? (uint64_t)v : 0;
 }
 
-/* A memory budget.  Its default shrinks in proportion on a small host or in a small container. */
-static uint64_t node_budget(const wkim_config *cfg, const char *key)
+static uint64_t node_budget(const wkim_config *cfg, enum wk_memory_use use)
 {
-    const uint64_t bytes = node_number(cfg, key);
-
-    return wkim_config_is_set(cfg, key) ? bytes : wk_share_of_cache(wk_host_limits().memory, bytes);
+    return wk_share_configured(cfg, wk_host_limits(), use);
 }
 
 static uint64_t node_client_memory(const wkim_config *cfg)
 {
     const uint64_t set = node_number(cfg, "limits.clientMemory");
 
-    return set ? set : wk_shares_of(wk_host_limits().memory).clients;
+    return set ? set : node_budget(cfg, WK_FOR_CLIENTS);
 }
 
 static void node_read_settings(struct wkim_node *n, const wkim_config *cfg)
@@ -95,7 +92,7 @@ static void node_read_settings(struct wkim_node *n, const wkim_config *cfg)
     s->fence_ms = node_number(cfg, "cluster.fenceTimeout");
     s->connections_max = node_number(cfg, "limits.maxConnections");
     wk_quota_configure(s->quotas, cfg);
-    s->quotas[WK_CLASS_UNAUTHENTICATED].memory_bytes = node_budget(cfg, "limits.loginMemory");
+    s->quotas[WK_CLASS_UNAUTHENTICATED].memory_bytes = node_budget(cfg, WK_FOR_LOGINS);
     s->node_id = node_number(cfg, "cluster.nodeId");
 }
 
@@ -122,7 +119,7 @@ static int node_new(wkim_node **out, const wkim_config *cfg, wkim_error *err)
     if (n->n_shards == 0) /* one core is left to the log, the merging of tables and the listeners */
         n->n_shards = wk_thread_counts(wk_host_limits()).shards;
     n->set.client_memory = node_client_memory(cfg) / n->n_shards;
-    n->limits.queued_max = wk_shares_of(wk_host_limits().memory).input;
+    n->limits.queued_max = node_budget(cfg, WK_FOR_INPUT);
     n->data_dir = wk_folder_absolute(wkim_config_get(cfg, "dataDir"));
     n->manager_uid = node_copy_text(cfg, "managerUID");
     wk_node_verifier_init(n);
@@ -246,8 +243,8 @@ static int node_open_storage(struct wkim_node *n, const struct wk_start_watch *w
     const struct wk_thread_counts threads = wk_thread_counts(wk_host_limits());
     const uint32_t set = (uint32_t)node_number(n->cfg, "storage.writeThreads");
     const uint32_t writers = set ? set : threads.store_writers;
-    struct wk_store_options so = { .cache_bytes = node_budget(n->cfg, "storage.cacheSize"),
-                                   .memtable_bytes = node_budget(n->cfg, "storage.memtableSize"),
+    struct wk_store_options so = { .cache_bytes = node_budget(n->cfg, WK_FOR_BLOCK_CACHE),
+                                   .memtable_bytes = node_budget(n->cfg, WK_FOR_MEMTABLE),
                                    .background_threads = (int)threads.compactions,
                                    .reserve_bytes = node_number(n->cfg, "storage.reserve"),
                                    .purge_s = wk_removal_of(n->cfg).tables_s,
@@ -305,6 +302,13 @@ static uint64_t node_limit_of(const wkim_config *cfg, const char *key)
 {
     uint64_t v = node_number(cfg, key);
     return v ? v : UINT64_MAX;
+}
+
+static uint64_t node_stream_bytes(const wkim_config *cfg)
+{
+    const uint64_t bytes = node_budget(cfg, WK_FOR_STREAMS);
+
+    return bytes ? bytes : UINT64_MAX;
 }
 
 static uint8_t node_history(const wkim_config *cfg)
@@ -386,7 +390,7 @@ static int node_make_im(struct wkim_node *n, wkim_error *err)
         .quotas = n->set.quotas,
         .factors = n->factors,
         .has_cpu_to_spare = n->world ? NULL : wk_node_has_cpu_to_spare,
-        .recent_bytes = node_number(n->cfg, "limits.traceMemory"),
+        .recent_bytes = node_budget(n->cfg, WK_FOR_TRACE),
         .idle_channels_max = node_idle_channels(n->cfg),
         .user_connections_max = node_number(n->cfg, "limits.maxConnectionsPerUser"),
         .channels_must_exist = !wkim_config_int(n->cfg, "channel.createIfNoExist"),
@@ -394,7 +398,7 @@ static int node_make_im(struct wkim_node *n, wkim_error *err)
         .conversations_off = !wkim_config_int(n->cfg, "conversation.on"),
         .tag_expire_ms = (uint64_t)wkim_config_int(n->cfg, "tag.expire"),
         .quiet_uncounted = !wkim_config_int(n->cfg, "conversation.countQuiet"),
-        .summary_bytes = node_budget(n->cfg, "conversation.cacheSize"),
+        .summary_bytes = node_budget(n->cfg, WK_FOR_CONVERSATIONS),
         .eager_dormancy = secure_getenv("WKIM_TEST_EAGER_DORMANCY") != NULL,
         .conversations_max = node_number(n->cfg, "conversation.userMaxCount"),
         .manager_uid = wk_str(n->manager_uid),
@@ -405,7 +409,7 @@ static int node_make_im(struct wkim_node *n, wkim_error *err)
                               : wk_slice(NULL, 0),
         .online_cmd_channel_id = wk_str(n->online_cmd),
         .event_streams_max = node_limit_of(n->cfg, "streamCache.maxStreams"),
-        .event_bytes_max = node_limit_of(n->cfg, "streamCache.maxMemorySize"),
+        .event_bytes_max = node_stream_bytes(n->cfg),
         .event_deltas_max = node_limit_of(n->cfg, "streamCache.maxChunksPerStream"),
         .event_quiet_ms = node_number(n->cfg, "streamCache.chunkInactivityTimeout"),
         .event_idle_ms = node_limit_of(n->cfg, "streamCache.streamTimeout"),
@@ -474,7 +478,7 @@ static int node_make_cluster(struct wkim_node *n, wkim_error *err)
                                     .request_ms = node_number(n->cfg, "cluster.reqTimeout"),
                                     .reserve_bytes = node_number(n->cfg, "storage.reserve"),
                                     .unflushed_bytes_max =
-                                        4 * node_budget(n->cfg, "storage.memtableSize"),
+                                        4 * node_budget(n->cfg, WK_FOR_MEMTABLE),
                                     .log_age_ms = wk_removal_of(n->cfg).log_ms,
                                     .disk_files = !n->world,
                                     .probes = !n->world,

@@ -4,6 +4,7 @@
 #include "hook/datasource.h"
 #include "config/config.h"
 #include "node/hook_request.h"
+#include "quota/shares.h"
 
 #define NEGATIVE_MS 5000 /* a failure holds so long, or as long as an answer when that is less */
 #define SLOW_MS 500      /* if the system accounts take longer, no later call waits for them */
@@ -354,6 +355,7 @@ int wk_node_source_start(struct wkim_node *n, struct wkim_error *err)
 
     if (!src)
         return WKIM_OK;
+    const uint64_t cache_bytes = wk_share_configured(n->cfg, wk_host_limits(), WK_FOR_DATA_SOURCE);
     struct wk_source_options o = {
         .ops = { source_send, source_answered, source_wake, source_value_ref, source_value_unref },
         .log = &n->log,
@@ -361,8 +363,8 @@ int wk_node_source_start(struct wkim_node *n, struct wkim_error *err)
         .expire_ms = source_number(n, "datasource.cacheExpire"),
         .timeout_ms = src->timeout_ms,
         .out_max = source_requests_max(n),
-        .bytes_max = source_number(n, "datasource.cacheMaxBytes"),
-        .bytes_always = source_number(n, "datasource.cacheMaxBytes") / n->n_shards,
+        .bytes_max = cache_bytes,
+        .bytes_always = cache_bytes / n->n_shards,
         .answer_max = source_number(n, "datasource.maxAnswer"),
         .quotas = n->set.quotas,
         .shared = &src->shared,

@@ -11,6 +11,13 @@ struct wk_rate {
     struct wk_bucket bucket;
 };
 
+uint32_t wk_rates_keys_in(uint64_t bytes)
+{
+    const uint64_t sets = bytes / sizeof(struct wk_rate) / WK_RATES_WAYS;
+
+    return (uint32_t)(sets ? sets : 1) * WK_RATES_WAYS;
+}
+
 void wk_rates_init(struct wk_rates *r, uint32_t keys, uint64_t seed)
 {
     *r = (struct wk_rates){ .sets = keys / WK_RATES_WAYS, .seed = seed };

@@ -23,6 +23,8 @@ struct wk_rate_limit {
     uint64_t limit, period_us;
 };
 
+/* Returns how many keys a table of so many bytes has.  It has at least one set. */
+uint32_t wk_rates_keys_in(uint64_t bytes);
 /* keys: a multiple of WK_RATES_WAYS. */
 void wk_rates_init(struct wk_rates *r, uint32_t keys, uint64_t seed);
 void wk_rates_fini(struct wk_rates *r);

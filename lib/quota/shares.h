@@ -1,22 +1,28 @@
-/* The node's memory budget: the default size of each part follows from the one limit of its host or
- * container. A key that is set takes the place of its part. */
+/* The node's memory budget. Everything that caches or queues has a row in one table, and the rows
+ * together take nine tenths of the limit of the host or container. A key that is set takes the
+ * place of its row. */
 #ifndef WK_QUOTA_SHARES_H
 #define WK_QUOTA_SHARES_H
 #include <stdint.h>
+#include <wkim/config.h>
 
-struct wk_shares {
-    /* This is output that clients have not read or acknowledged (limits.clientMemory). */
-    uint64_t clients;
+#include "base/host.h"
 
-    /* This is input that the shards have not answered. The transports may queue as much again. */
-    uint64_t input;
-
-    /* HTTP requests may take this much, and so may the responses to reads. */
-    uint64_t http;
+enum wk_memory_use {
+#define WK_MEMORY_USE(name, ...) WK_FOR_##name,
+#include "quota/shares.def"
+    WK_MEMORY_USES
 };
 
-struct wk_shares wk_shares_of(uint64_t limit);
+struct wk_shares {
+    uint64_t bytes[WK_MEMORY_USES]; /* These are the bytes of one copy. */
+};
 
-/* Returns `bytes`, or less in proportion if the limit is under 1 GiB. */
-uint64_t wk_share_of_cache(uint64_t limit, uint64_t bytes);
+struct wk_shares wk_shares_of(struct wk_host host);
+
+/* Returns what all copies of all rows take together on that host. */
+uint64_t wk_shares_sum(const struct wk_shares *shares, struct wk_host host);
+
+/* Returns the value of the row's key if that is set, and the row's share otherwise. */
+uint64_t wk_share_configured(const wkim_config *cfg, struct wk_host host, enum wk_memory_use use);
 #endif

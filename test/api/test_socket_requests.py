@@ -239,6 +239,30 @@ class LongResponses(Case):
         self.assertEqual(socket.finish(holding, held).body, socket.finish(waiting, socket.first(waiting)).body)
         self.all_is_given_back()
 
+    def test_users_who_pull_nothing_hold_up_only_themselves(self) -> None:
+        caller = self.start({"limits": {"maxHttpMemory": "4MiB", "maxHttpBody": "256KiB"}})
+        uids = [f"idler{i}" for i in range(10)]
+        user = self.fill_page(16)
+        user.ok("/channel/subscriber_add", subscribers=uids)
+        for uid in uids:
+            socket = self.connect(Caller(self.server, uid))
+            self.assertFalse(socket.first(socket.start("/channel/messagesync", LONG_PAGE, deflate=False)).is_whole)
+            socket.start("/channel/messagesync", LONG_PAGE)
+        self.metric_reaches("wkim_http_reads_waiting", len(uids))
+        self.assertEqual(self.same(self.connect(caller), caller, "/channel/messagesync", LONG_PAGE), 200)
+        self.assertEqual(len(user.ok("/channel/messagesync", login_uid="insider", limit=100)["messages"]), 16)
+
+    def test_unpulled_responses_count_as_client_memory_whose_shortage_sends_requests_to_http(self) -> None:
+        caller = self.start({"limits": {"clientMemory": "1MiB", "shards": 1}})
+        self.fill_page(16)
+        socket, other = self.connect(caller), self.connect(Caller(self.server, "member"))
+        responses = {name: socket.first(name) for name in (socket.start("/channel/messagesync", LONG_PAGE, deflate=False) for _ in range(2))}
+        srv.eventually(lambda: self.assertEqual(other.call("/user/blocked", {}).status, 421))
+        for name, response in responses.items():
+            socket.finish(name, response)
+        srv.eventually(lambda: self.assertEqual(other.call("/user/blocked", {}).status, 200))
+        self.all_is_given_back()
+
     def test_a_request_is_carried_out_after_its_socket_has_closed(self) -> None:
         caller = self.start()
         self.fill_page(1)

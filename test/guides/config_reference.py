@@ -55,9 +55,8 @@ Most changes need a restart; some keys can be [reloaded](../operations/monitorin
 - An invalid value in the file or environment is an error only if it wins and its key has an effect.
 - A listen address can be a host name, resolved at start with IPv4 preferred. `:port` and
   `[::]:port` accept IPv4 and IPv6, as does `0.0.0.0` on the HTTP ports.
-- Defaults follow CPU affinity and cgroup limits. With less than 1 GiB of memory,
-  `storage.cacheSize`, `storage.memtableSize`, `conversation.cacheSize` and `limits.loginMemory` shrink unless
-  you set them, and so do the node's internal caches. `limits.maxHttpMemory` shrinks below 2 GiB.
+- Defaults follow CPU affinity and cgroup limits. The sizes of caches and queues are those of a large
+  host. Unless you set them, they [shrink with the memory](../operations/performance.md#memory).
 """
 COMPATIBILITY = """\
 The key `compat` selects [WuKongIM's dialects](../operations/migration.md#dialects). A new app needs it only for

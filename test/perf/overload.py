@@ -21,7 +21,7 @@ from bounds import Figure
 from programs import ROOT, SERVER, Api, Failed, Node, Wkim, stop_all
 
 LIMIT_MIB, PAIRS, READERS = 512, 1000, 500
-STAND_IN = (f"mount -t tmpfs none /sys/fs/cgroup && mkdir /sys/fs/cgroup/memory && echo {LIMIT_MIB << 20} | "
+STAND_IN = ("mount -t tmpfs none /sys/fs/cgroup && mkdir /sys/fs/cgroup/memory && echo %d | "
             'tee /sys/fs/cgroup/memory.max >/sys/fs/cgroup/memory/memory.limit_in_bytes && exec "$@"')
 CORES = sorted(os.sched_getaffinity(0))
 GROUP = {"channel_id": "long", "channel_type": 2}
@@ -31,8 +31,10 @@ FAULTS = {"CLOSED": "connections_closed", "MISSING_ACK": "sends_unanswered", "MI
 
 
 class SmallNode(Node):
+    limit_mib = LIMIT_MIB
+
     def start(self) -> None:
-        self.command = ["taskset", "-c", str(CORES[0]), "unshare", "-m", "sh", "-c", STAND_IN, "sh", *self.command]
+        self.command = ["taskset", "-c", str(CORES[0]), "unshare", "-m", "sh", "-c", STAND_IN % (self.limit_mib << 20), "sh", *self.command]
         super().start()
 
 

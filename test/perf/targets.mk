@@ -65,6 +65,10 @@ perf-overload: server load ## a node of 512 MiB at four times its capacity: memo
 	$(call install_deps,$(DEPS_PERF))
 	@WKIM_BUILD=$(B) sh test/network.sh python3 test/perf/overload.py $(ARGS)
 
+.PHONY: perf-small-node
+perf-small-node: server ## a node of 256 MiB writes to a million users: its peak memory (root; ARGS="--help")
+	@WKIM_BUILD=$(B) sh test/network.sh python3 test/perf/small_node.py $(ARGS)
+
 .PHONY: perf-files
 perf-files: server $(LAST_RELEASE) ## memory while 100 slow clients move files of files.dir, and the CPU time of downloads and uploads
 	$(call install_deps,nginx git)

@@ -507,8 +507,9 @@ def config_table():
 
 
 def live_keys():
-    """The keys that lib/node/live.c reads through its table."""
-    return "".join("".join(a) for _, a in def_rows("lib/node/settings/live.def", "(?:NODE|NUMBER)"))
+    """The keys that lib/node/live.c and lib/quota/shares.c read through their tables."""
+    rows = [*def_rows("lib/node/settings/live.def", "(?:NODE|NUMBER)"), *def_rows("lib/quota/shares.def", "WK_MEMORY_USE")]
+    return "".join("".join(a) for _, a in rows)
 
 
 def key_uses(files: list[str]) -> str:

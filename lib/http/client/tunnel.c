@@ -43,6 +43,8 @@ static void tunnel_end(struct wk_client_call *x)
     wk_list_remove(&x->link);
     wk_holding_set(h, &x->holding, 0);
     atomic_fetch_sub_explicit(&h->memory, (int64_t)x->charged, memory_order_relaxed);
+    if (x->holding.is_passed_on)
+        wk_tunnel_count_response(x->session, -(int64_t)x->body.n);
     if (x->session)
         wk_tunnel_leave(x->session);
     wk_buf_fini(&x->request_head);
@@ -89,6 +91,10 @@ static void tunnel_send(struct wk_client_call *x, const char *type, wkim_slice d
     if (!tunnel_put(x, type, data) || x->sent == x->body.n) {
         tunnel_end(x);
         return;
+    }
+    if (!x->holding.is_passed_on) {
+        wk_holding_pass_on(t->http, &x->holding);
+        wk_tunnel_count_response(x->session, (int64_t)x->body.n);
     }
     x->sent_s = t->now_s;
     wk_list_remove(&x->link);

@@ -109,7 +109,7 @@ static void process_look(struct wk_process_view *v, struct wk_http *h)
     v->reads_delayed = (double)atomic_load_explicit(&h->reads_delayed, memory_order_relaxed);
     v->reads_waiting = (double)atomic_load_explicit(&h->reads_waiting, memory_order_relaxed);
     v->memory = (double)atomic_load_explicit(&h->memory, memory_order_relaxed) +
-                (double)atomic_load_explicit(&h->node->read_memory.used, memory_order_relaxed);
+                (double)wk_holdings_bytes(h);
     for (int i = 0; i < h->opt.threads; i++)
         v->memory +=
             (double)atomic_load_explicit(&h->threads[i].waiting_bytes, memory_order_relaxed);

@@ -18,6 +18,8 @@
 #define MSGNO_BYTES_ALWAYS 16777216 /* of a slot: a small cache must still hold busy channels */
 #define MEMBERS_PER_SPARING 4096
 #define LIST_BYTES_PER_WEIGHT 1024
+#define BYTES_PER_WEIGHT 1024 /* A channel with its empty lists and its map entry takes less. */
+#define CHANNELS_ALWAYS 2     /* A slot keeps these, however short the node is of memory. */
 
 /* What users can fill.  Other lists are the back-end's, which sizes the node for them. */
 static size_t channel_user_bytes(const struct im_channel *ch)
@@ -68,6 +70,16 @@ void im_channel_free(struct im_channel *ch)
     wk_free(ch);
 }
 
+static void channel_count_bytes(struct im_slot *is)
+{
+    const uint64_t bytes = is->lru_weight * BYTES_PER_WEIGHT + is->msgno_bytes;
+
+    if (bytes == is->channel_bytes)
+        return;
+    im_shard_of(is)->channel_bytes += bytes - is->channel_bytes;
+    is->channel_bytes = bytes;
+}
+
 void im_channel_drop_all(struct im_slot *is)
 {
     struct wk_list *n;
@@ -80,13 +92,26 @@ void im_channel_drop_all(struct im_slot *is)
     }
     im_watches_end(is, NULL);
     is->lru_weight = is->msgno_bytes = 0;
+    channel_count_bytes(is);
+}
+
+/* A slot can only evict its own channels.  So it may keep its even part of the memory whatever the
+ * others hold, and more while its shard has room. */
+static bool channel_memory_is_short(const struct im_slot *is)
+{
+    const struct im *im = is->im;
+    const uint64_t max = im->shares.bytes[WK_FOR_CHANNELS];
+
+    return is->channels.count > CHANNELS_ALWAYS &&
+           im_shard_of(is)->channel_bytes > max / im->opt.n_shards &&
+           is->channel_bytes > max / wk_cluster_slot_count(im->opt.cluster);
 }
 
 static bool channel_too_many(const struct im_slot *is)
 {
     const uint64_t max = is->im->opt.idle_channels_max;
 
-    return is->lru_weight > max ||
+    return is->lru_weight > max || channel_memory_is_short(is) ||
            (is->msgno_bytes > MSGNO_BYTES_ALWAYS && is->msgno_bytes / MSGNO_BYTES_PER_WEIGHT > max);
 }
 
@@ -103,6 +128,7 @@ static bool channel_is_spared(struct im_channel *ch)
 void im_channel_trim(struct im_slot *is)
 {
     WK_ASSERT(is->n_fresh == 0 && wk_list_empty(&is->sent)); /* what is dropped is in the store */
+    channel_count_bytes(is);
     while (channel_too_many(is)) {
         struct im_channel *ch = WK_CONTAINER(is->lru.next, struct im_channel, lru);
         wk_list_remove(&ch->lru);
@@ -117,6 +143,7 @@ void im_channel_trim(struct im_slot *is)
         wk_count(&is->count->channels, (uint64_t)-1);
         wk_count(&is->count->evicted, 1);
         im_channel_free(ch);
+        channel_count_bytes(is);
     }
 }
 

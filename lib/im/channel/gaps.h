@@ -9,8 +9,6 @@
 #include "im/channel/bounds.h"
 #include "im/channel/red_dots.h"
 
-#define IM_GAPS_CACHE_BYTES (16U << 20) /* about 28 million sequence numbers */
-
 /* One channel at one time. */
 struct im_gaps {
     struct im_slot *is;

@@ -4,10 +4,8 @@
 #include "im/channel/subset.h"
 #include "base/host.h"
 #include "im/channel/cache.h"
-#include "quota/shares.h"
 
 /* For a shard.  It counts the whole lists too, although shards and channels share them. */
-#define CACHE_BYTES (64u << 20)
 #define UNUSED_MS 600000    /* then a subset is dropped */
 #define DIFF_CHUNKS_MAX 512 /* a longer comparison would hold up the shard */
 
@@ -58,7 +56,7 @@ static struct im_subsets *subset_cache_of(const struct im_subset *s)
     if (sh->subsets)
         return sh->subsets;
     struct im_subsets *all = wk_calloc(1, sizeof(*all));
-    const uint64_t cache_bytes = wk_share_of_cache(wk_host_limits().memory, CACHE_BYTES);
+    const uint64_t cache_bytes = s->im->shares.bytes[WK_FOR_SUBSETS];
     if (!all || im_cache_new_local(&all->cache, sh->walks.seed, cache_bytes) != WKIM_OK) {
         wk_free(all);
         return NULL;

@@ -5,9 +5,9 @@
  * Bookmarks have a table of their own, so that no setting and no other reads displace them.  One is
  * lost when the table overflows or the slot gets a new leader.  The client then keeps its version,
  * and its next catch-up repeats the changes. */
-#include "im/conversation/bookmark.h"
-#include "im/channel/cache.h"
 #include "im/conversation/view.h"
+
+#include "im/channel/cache.h"
 
 #define SHARED_MS 60000 /* two devices may page with the same request; the earlier start counts */
 

@@ -86,7 +86,7 @@ void im_kept_add(struct im_slot *is, uint64_t id, struct wk_blob *blob)
     wk_count(&is->count->unsettled, 1);
     size_t *bytes = &is->im->shards[wk_slot_shard(is->slot)->index].kept_bytes;
     *bytes += kept_size(k);
-    while (*bytes > WK_KEPT_BYTES_MAX && !wk_list_empty(&is->kept)) {
+    while (*bytes > is->im->shares.bytes[WK_FOR_KEPT] && !wk_list_empty(&is->kept)) {
         kept_lose(is, WK_CONTAINER(is->kept.next, struct kept, link)->id);
         kept_free(is, WK_CONTAINER(is->kept.next, struct kept, link));
     }

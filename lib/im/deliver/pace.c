@@ -174,7 +174,7 @@ static uint64_t pace_budget(const struct backlog *b)
 
 uint64_t im_pace_bytes_max(const struct im *im)
 {
-    return im->opt.fanout_bytes_max ? im->opt.fanout_bytes_max : WK_FANOUT_BACKLOG_BYTES_MAX;
+    return im->opt.fanout_bytes_max ? im->opt.fanout_bytes_max : im->shares.bytes[WK_FOR_FANOUT];
 }
 
 /* The message is heavy, and heavy ones have used up the node's memory for deliveries. */

@@ -150,7 +150,8 @@ static uint64_t post_bytes(const struct im_walk *w)
 
 bool im_posts_full(const struct im *im)
 {
-    return atomic_load_explicit(&im->held_bytes, memory_order_relaxed) > 2 * WK_KEPT_BYTES_MAX;
+    return atomic_load_explicit(&im->held_bytes, memory_order_relaxed) >
+           2 * im->shares.bytes[WK_FOR_UNCONFIRMED];
 }
 
 static void post_arm(struct im_posts *ps)
@@ -474,7 +475,8 @@ static void post_look(struct wk_timer *t)
 {
     struct im_posts *ps = WK_CONTAINER(t, struct im_posts, look);
 
-    if (atomic_load_explicit(&ps->im->held_bytes, memory_order_relaxed) > WK_KEPT_BYTES_MAX)
+    if (atomic_load_explicit(&ps->im->held_bytes, memory_order_relaxed) >
+        ps->im->shares.bytes[WK_FOR_UNCONFIRMED])
         post_give_up(ps);
     im_away_look(ps);
     post_end_decided(ps);

@@ -445,7 +445,7 @@ static bool window_look_at_ways(struct im_window *w)
 /* Memory has a bound: what has waited for the longest time is given up. */
 static void window_trim(struct im_window *w)
 {
-    while (w->bytes > WK_KEPT_BYTES_MAX) {
+    while (w->bytes > w->im->shares.bytes[WK_FOR_KEPT]) {
         struct im_sent *s = WK_CONTAINER(w->age.next, struct im_sent, age);
         window_note_missed(w, s);
         window_end_sent(s);

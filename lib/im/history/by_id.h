@@ -9,8 +9,6 @@
 #define WK_IM_HISTORY_BY_ID_H
 #include "im/channel/bounds.h"
 
-#define IM_ZONES_CACHE_BYTES (32U << 20) /* about 200 million messages */
-
 /* *seq is 0 if no message within the bounds has the id.  Any thread. */
 int im_find_id(struct im_slot *is, const struct wk_channel_key *key, const struct im_bounds *bounds,
                int64_t id, uint64_t *seq);

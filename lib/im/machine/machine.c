@@ -11,7 +11,6 @@
 #include "im/channel/due.h"
 #include "im/channel/expiring.h"
 #include "im/channel/gaps.h"
-#include "im/conversation/bookmark.h"
 #include "im/channel/load.h"
 #include "im/channel/mention.h"
 #include "im/channel/thread.h"
@@ -626,11 +625,6 @@ struct wk_slot_machine im_machine(struct im *im)
                                      .user = im };
 }
 
-static uint64_t machine_cache_bytes(uint64_t usual)
-{
-    return wk_share_of_cache(wk_host_limits().memory, usual);
-}
-
 int im_new(struct im **out, const struct im_options *opt)
 {
     struct im *im = wk_calloc(1, sizeof(*im));
@@ -640,6 +634,7 @@ int im_new(struct im **out, const struct im_options *opt)
     if (!im)
         return WKIM_ENOMEM;
     im->opt = *opt;
+    im->shares = wk_shares_of(wk_host_limits());
     im->began_us = wk_clock_now_us(opt->clock);
     im->opt.quotas = opt->quotas ? opt->quotas : wk_quotas;
     im->shards = wk_calloc(opt->n_shards, sizeof(*im->shards));
@@ -673,9 +668,9 @@ int im_new(struct im **out, const struct im_options *opt)
         return WKIM_ENOMEM;
     }
     if (im_keep_new(im) != WKIM_OK || im_expiring_new(im, seed) != WKIM_OK ||
-        im_cache_new(&im->zones, seed, machine_cache_bytes(IM_ZONES_CACHE_BYTES)) != WKIM_OK ||
-        im_cache_new(&im->gaps, seed, machine_cache_bytes(IM_GAPS_CACHE_BYTES)) != WKIM_OK ||
-        im_cache_new(&im->bookmarks, seed, machine_cache_bytes(IM_BOOKMARKS_BYTES)) != WKIM_OK ||
+        im_cache_new(&im->zones, seed, im->shares.bytes[WK_FOR_ZONES]) != WKIM_OK ||
+        im_cache_new(&im->gaps, seed, im->shares.bytes[WK_FOR_GAPS]) != WKIM_OK ||
+        im_cache_new(&im->bookmarks, seed, im->shares.bytes[WK_FOR_BOOKMARKS]) != WKIM_OK ||
         im_paces_new(im, seed, im_send_handle) != WKIM_OK) {
         im_free(im);
         return WKIM_ENOMEM;

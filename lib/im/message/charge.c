@@ -5,7 +5,6 @@
 #include "im/client.h"
 #include "quota/factors.h"
 
-#define USERS_MAX 262144u /* with a bucket that is not full, per budget and class: 4 MiB */
 #define SECOND_US UINT64_C(1000000)
 
 static const struct {
@@ -23,13 +22,15 @@ static const struct {
 /* Anybody can make visitors, so they cannot crowd the tables of users. */
 void im_charges_init(struct im *im, uint64_t seed)
 {
+    const uint32_t users = wk_rates_keys_in(im->shares.bytes[WK_FOR_RATES]);
+
     for (int budget = 0; budget < WK_BUDGETS; budget++) {
         for (int cls = 0; cls < WK_UID_CLASSES; cls++)
-            wk_rates_init(&im->budgets[budget][cls], USERS_MAX, seed);
+            wk_rates_init(&im->budgets[budget][cls], users, seed);
     }
-    wk_rates_init(&im->slow_mode, USERS_MAX, seed);
+    wk_rates_init(&im->slow_mode, users, seed);
     for (int cls = 0; cls < WK_UID_CLASSES; cls++)
-        wk_rates_init(&im->typists[cls], USERS_MAX, seed);
+        wk_rates_init(&im->typists[cls], users, seed);
 }
 
 void im_charges_fini(struct im *im)

@@ -185,7 +185,8 @@ static int foreign_flush(struct wk_conn *c)
         rc = WKIM_EAGAIN;
     }
     s->quota = c->quota;
-    c->passed_on = (uint32_t)(s->out.cap + s->draining + (c->quota->shed_first ? s->in.cap : 0));
+    c->passed_on = (uint32_t)(s->out.cap + s->draining + s->unpulled +
+                              (c->quota->shed_first ? s->in.cap : 0));
     s->tell_drained |= c->passed_on > WK_MEMORY_LITTLE; /* or it stays counted when it is gone */
     if (any)
         wk_foreign_tell_transport(s);

@@ -29,6 +29,7 @@ struct wkim_session {
     _Atomic bool has_tunnel;    /* wk_tunnel_consider */
     _Atomic uint32_t in_tunnel; /* places that are taken; each holds a reference */
     bool overrun;               /* an event of the tunnel did not fit, so the connection ends */
+    size_t unpulled;            /* bytes of responses that the tunnel holds, under the lock */
     size_t draining;            /* bytes of current, under the lock */
     uint32_t in_held;           /* memory of in, counted while it is no client yet */
     uint32_t in_queued;         /* the same for a user, beyond one piece */

@@ -35,8 +35,13 @@ bool wk_conn_takes_requests(void *conn)
            atomic_load(&c->foreign->has_tunnel);
 }
 
-static bool tunnel_is_backed_up(wkim_session *s)
+/* Over HTTP, a response waits for memory.  Here it would have clients closed to make room. */
+static bool tunnel_is_backed_up(struct wk_conn *c)
 {
+    wkim_session *s = c->foreign;
+
+    if (wk_node_shard(c->node, c->shard)->memory.bytes > c->node->set.client_memory / 2)
+        return true;
     pthread_mutex_lock(&s->lock);
     const bool backed_up = s->out.n > BACKED_UP_BYTES;
     pthread_mutex_unlock(&s->lock);
@@ -93,6 +98,15 @@ bool wk_tunnel_put(wkim_session *s, const struct wk_event *e)
     return is_put;
 }
 
+void wk_tunnel_count_response(wkim_session *s, int64_t bytes)
+{
+    pthread_mutex_lock(&s->lock);
+    WK_ASSERT((int64_t)s->unpulled + bytes >= 0);
+    s->unpulled += (size_t)bytes;
+    wk_foreign_notify_shard(s); /* Its flush counts the memory. */
+    pthread_mutex_unlock(&s->lock);
+}
+
 static bool tunnel_pass_on(wkim_node *n, const struct wk_tunnel_arrival *a)
 {
     pthread_rwlock_rdlock(&n->tunnel.lock);
@@ -112,7 +126,7 @@ bool wk_conn_on_request(void *conn, wkim_slice id, const struct wk_client_reques
                                                .device_flag = c->im.device_flag,
                                                .request = request };
 
-    if (!wk_conn_takes_requests(c) || (request && tunnel_is_backed_up(c->foreign)) ||
+    if (!wk_conn_takes_requests(c) || (request && tunnel_is_backed_up(c)) ||
         !tunnel_enter(c->foreign, request ? WK_REQUESTS_OPEN_MAX : PLACES_MAX))
         return false;
     if (tunnel_pass_on(c->node, &arrival))

@@ -33,6 +33,9 @@ void wk_tunnel_consider(wkim_node *n, wkim_session *s, wkim_slice upgrade);
 
 /* Sends an event from any thread.  False: the connection has ended, or ends because of this. */
 bool wk_tunnel_put(wkim_session *s, const struct wk_event *e);
+/* Counts a response that waits to be pulled as output of the connection, or with negative bytes no
+ * longer.  Any thread may call it. */
+void wk_tunnel_count_response(wkim_session *s, int64_t bytes);
 /* Gives back the place of an arrival, and its reference to the session.  Any thread may call it. */
 void wk_tunnel_leave(wkim_session *s);
 #endif

@@ -24,7 +24,7 @@ static struct receiver receiver_new(int event)
     w->opt.notify_max = 100;
     w->opt.in_flight_max = 16;
     w->opt.rows_max = 0;
-    w->opt.offline_bytes_max = WK_WEBHOOK_OFFLINE_BYTES_MAX;
+    w->opt.offline_bytes_max = 64 << 20;
     return (struct receiver){ .w = w };
 }
 

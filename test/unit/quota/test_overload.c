@@ -4,7 +4,6 @@
 #include <stddef.h>
 #include "quota/cpu_use.h"
 #include "quota/overload.h"
-#include "quota/shares.h"
 
 #include <cmocka.h>
 
@@ -189,19 +188,6 @@ static void cpu_time_is_short_from_a_third_of_the_cores_down_to_an_eighth(void *
     assert_false(is_short_after_using(&u, 187499));
 }
 
-static void the_parts_of_the_memory_follow_its_limit(void **state)
-{
-    const struct wk_shares small = wk_shares_of(384 * MIB), large = wk_shares_of(3072 * MIB);
-    (void)state;
-
-    assert_int_equal(small.clients, 48 * MIB);
-    assert_int_equal(small.input, 12 * MIB);
-    assert_int_equal(small.http, 32 * MIB);
-    assert_int_equal(large.clients, 640 * MIB);
-    assert_int_equal(wk_share_of_cache(384 * MIB, 128 * MIB), 48 * MIB);
-    assert_int_equal(wk_share_of_cache(3072 * MIB, 128 * MIB), 128 * MIB);
-}
-
 #define TEST(name) cmocka_unit_test_setup(name, reset)
 
 int main(void)
@@ -218,7 +204,6 @@ int main(void)
         TEST(a_backlog_that_falls_because_senders_wait_is_no_recovery),
         TEST(bursts_that_fill_the_memory_do_not_add_up),
         TEST(cpu_time_is_short_from_a_third_of_the_cores_down_to_an_eighth),
-        TEST(the_parts_of_the_memory_follow_its_limit),
     };
 
     return cmocka_run_group_tests(tests, NULL, NULL);

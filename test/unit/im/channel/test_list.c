@@ -1,6 +1,7 @@
 /* Subscribers, allow and deny lists: what they hold and what their changes mean for
  * conversations. */
 #include "../im_test.h"
+#include "im/internal.h"
 
 /* "a b c": uids of a list, from `after` on. */
 static const char *members(uint8_t type, const char *id, uint8_t list, const char *after,
@@ -261,6 +262,23 @@ static void long_ids_take_more_room_in_the_cache(void **state)
     assert_in_range(count.channels, 1, 5);
 }
 
+static void the_cache_keeps_to_its_share_of_the_memory(void **state)
+{
+    (void)state;
+    char group[16];
+    struct im_counters count = { 0 };
+
+    cl_free(&c);
+    cl_new(&c, &(struct cl_options){ .slots = 4, .shards = 1, .idle_channels_max = 1000 });
+    c.im->shares.bytes[WK_FOR_CHANNELS] = 40 << 10;
+    for (int i = 0; i < 200; i++) {
+        snprintf(group, sizeof(group), "g%d", i);
+        assert_int_not_equal(cl_text(&c, "u1", GROUP, group, "x", NULL), OK);
+    }
+    im_count(c.im, &count);
+    assert_in_range(count.channels, 30, 40);
+}
+
 static void block_lists_take_room_in_the_cache(void **state)
 {
     (void)state;
@@ -326,6 +344,7 @@ int main(void)
     const struct CMUnitTest tests[] = {
         T(long_ids_take_more_room_in_the_cache),
         T(block_lists_take_room_in_the_cache),
+        T(the_cache_keeps_to_its_share_of_the_memory),
         T(a_long_list_stays_longer_in_the_cache_but_not_for_ever),
         T(add_and_remove_are_idempotent),
         T(set_replaces_and_clear_empties),

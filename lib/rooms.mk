@@ -151,7 +151,7 @@ USES_remote   := base node outbound
 USES_http     := remote jwt base crypto proto link quota net config config/load outbound node listen plugin fulltext backup
 USES_plugin   := base im/deliver node outbound
 USES_fulltext := base quota crypto proto cluster members im node
-USES_service  := jwt base net config config/load listen node outbound registry http plugin fulltext
+USES_service  := jwt base net store config config/load listen node outbound registry http plugin fulltext
 
 # Third-party headers a room may include, beside libc and pthread (shell patterns).
 # Intrinsics stand behind a run-time check of the processor.

@@ -210,6 +210,7 @@ keep_closed() {
         status | backup | wkim-backup) [ -n "$newest" ] || { warn "$reason" && exit 1; } ;;
         server)
             warn "the server listens only inside its container, because $reason"
+            closed+=(--set storage.requireDataDir=false)
             for key in addr tlsAddr wsAddr wssAddr httpAddr manager.addr demo.addr clientApi.addr; do
                 address=$(setting $key)
                 [[ ! $address =~ ^([a-z]+://)?.*(:[0-9]+.*)$ ]] || closed+=(--set "$key=${BASH_REMATCH[1]}127.0.0.1${BASH_REMATCH[2]}")

@@ -126,7 +126,7 @@ class Restore:
     def clear(self) -> None:
         with self.stopped():
             is_cleared = self.gate.exists() and self.gate.read_text() == CLEARED
-            if is_cleared or [each.name for each in self.data.iterdir()] == ["LOCK"]:
+            if is_cleared or {each.name for each in self.data.iterdir()} <= {"LOCK", "NEW"}:
                 self.set_gate(CLEARED)
                 remains = self.data.with_name(".restore-remains")
                 shutil.rmtree(remains, ignore_errors=True)

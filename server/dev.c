@@ -22,8 +22,13 @@
 #define COUNT(array) (sizeof(array) / sizeof((array)[0]))
 
 /* What differs from `init`, besides the missing managerToken.  The mode serves /docs. */
-static const char *const dev_settings[] = { "httpSameOrigin=true", "demo.on=true",
-                                            "demo.openSignIn=true", "search.on=true", "mode=test" };
+static const char *const dev_settings[] = { "httpSameOrigin=true",
+                                            "demo.on=true",
+                                            "demo.openSignIn=true",
+                                            "search.on=true",
+                                            "mode=test",
+                                            "clientApi.onSockets=true",
+                                            "storage.requireDataDir=false" };
 /* What `init` does not keep on the host of --listen: the text before that host, and the port. */
 static const char *const dev_listeners[][2] = { { "addr=tcp://", "5100" },
                                                 { "wsAddr=ws://", "5200" },

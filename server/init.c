@@ -1,6 +1,7 @@
 /* `wkim-server init`: writes docs/operations/security.md's settings with new secrets.  Every file
  * is checked before it is written, and a failure removes those written so far. */
 #include "server.h"
+#include "claim.h"
 
 #include <errno.h>
 #include <fcntl.h>
@@ -222,6 +223,11 @@ static bool init_check_and_save(const struct init *in, const struct node *n,
     if (!ok || (n == in->nodes && in->options->command == WK_COMMAND_INIT))
         wk_settings_problems_print(&problems);
     ok = ok && init_save(n->path, cfg, settings);
+    if (ok && !in->count && wkim_config_int(cfg, "storage.requireDataDir") &&
+        !wk_claim_data_folder(wkim_config_get(cfg, "dataDir"))) {
+        (void)unlink(n->path);
+        ok = false;
+    }
     wk_settings_problems_fini(&problems);
     wkim_config_free(cfg);
     return ok;
@@ -249,13 +255,14 @@ static bool init_write(const struct init *in, const struct node *n)
         { "httpOpen", opens_api ? "true" : NULL, "Other machines need no token either.", false },
         { "clientApi.addr", client, "HTTP API for clients. Publish it through a TLS proxy.",
           shares },
-        { "clientApi.onSockets", NULL, "It is also reachable through the WebSocket.", false },
+        { "clientApi.onSockets", "false", "Once it is published, let WebSockets carry it.", false },
         { "clientApi.selfService", "true", "Users manage their profiles and groups.", false },
         { "clientApi.streams", "true", "Bots stream answers with their own token.", false },
         { "clientApi.page", "true", "Web apps embed the chat from /chat/embed.js.", false },
         { "manager.addr", manager, "Console and metrics.", shares },
         { "proxyProtocol.trusted", "127.0.0.1", "List your load balancers here.", false },
-        { "storage.requireDataDir", NULL, "Do not start empty if the disk is not mounted.", false },
+        { "storage.requireDataDir", cluster ? NULL : "true",
+          "Do not start empty when the disk is not mounted.", false },
         { "cluster.nodeId", cluster ? n->id : NULL, NULL, true },
         { "cluster.initNodes", cluster ? in->members : NULL, NULL, false },
         { "cluster.joinToken", cluster ? in->join_token : NULL, "The same on all nodes.", false },

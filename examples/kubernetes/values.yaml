@@ -37,7 +37,7 @@ config:
     trusted: [127.0.0.1]  # add the addresses of your ingress
   # What /route gives to clients: tcpAddr, wsAddr, wssAddr.
   external: {}
-  # With addr: 0.0.0.0:5400, the service of the client ports also has the client API.
+  # With addr: 0.0.0.0:5400, the service of the client ports also has the client API, and onSockets is true unless you set it.
   # Add selfService: true to let users manage their profiles and groups there, and page: true for the element <wkim-chat>.
   clientApi: {}
   # Attachments need either the volume of `files` below, or the settings of a bucket here under s3.

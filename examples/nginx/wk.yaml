@@ -4,6 +4,7 @@ wsAddr: ws://127.0.0.1:5200
 httpAddr: 127.0.0.1:5001
 clientApi:
   addr: 127.0.0.1:5400
+  onSockets: true                 # nginx publishes this API, so WebSockets may carry it too
   selfService: true               # users manage their profiles and groups
   page: true                      # web apps embed the chat from /im/chat/embed.js
 manager:

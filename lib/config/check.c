@@ -1,5 +1,7 @@
 #include "config/config.h"
+#include "config/compat.h"
 #include "config/doors.h"
+#include "config/protect.h"
 #include "config/secrets.h"
 #include "base/url.h"
 #include "base/secret.h"
@@ -63,7 +65,9 @@ static void check_zeros(struct report *r)
     for (int i = 0; i < WK_CONFIG_KEYS; i++) {
         const struct wk_config_key *k = &wk_config_keys[i];
 
-        if (r->c->entries[i].zero)
+        if (r->c->entries[i].zero && wk_protection_needs_value(i))
+            check_say(r, 1, k->name, "has no value: give one, or remove the key to get %s", k->def);
+        else if (r->c->entries[i].zero)
             check_say(r, 0, k->name, "%s is treated as \"not set\" (default %s)",
                       k->kind == WK_CONFIG_INT || k->kind == WK_CONFIG_SIZE ||
                               k->kind == WK_CONFIG_DURATION
@@ -511,15 +515,17 @@ static void check_events(struct report *r, const char *key)
 
     for (size_t i = 0; i < n; i++) {
         const char *item;
-        bool known = false;
+        bool known = false, is_typo = false;
 
         (void)wkim_config_list(r->c, key, i, &item);
-        for (size_t k = 0; k < sizeof(events) / sizeof(events[0]); k++)
+        for (size_t k = 0; k < sizeof(events) / sizeof(events[0]); k++) {
             known = known || strcmp(item, events[k]) == 0;
+            is_typo = is_typo || wk_config_distance(item, events[k]) <= 2;
+        }
         if (strcmp(item, "msg.push") == 0)
             check_say(r, 0, key, "[%zu]: msg.push goes only to push.httpAddr", i);
         if (!known)
-            check_say(r, 0, key,
+            check_say(r, is_typo, key,
                       "[%zu]: unknown event \"%.64s\" (known:" WKIM_HOOK_EVENT_NAMES ")", i, item);
     }
 }
@@ -570,23 +576,27 @@ static void check_words(struct report *r)
 static void check_before_send(struct report *r)
 {
     const char *address = "webhook.before_send.http_addr";
-    const bool enabled = check_on(r, "webhook.before_send.enabled");
+    const char *mistake = wk_protection_moderation_mistake(r->c);
 
-    if (enabled && !check_filled(r, address))
-        check_say(r, 1, address, "required when webhook.before_send.enabled is true");
-    if (!enabled && check_filled(r, address))
+    if (mistake)
+        check_say(r, 1, address, "%s", mistake);
+    else if (!check_on(r, "webhook.before_send.enabled") && check_filled(r, address))
         check_say(r, 0, address, "has no effect while webhook.before_send.enabled is false");
 }
 
 static void check_datasource(struct report *r)
 {
+    /* WuKongIM has no key membersOn, and its files often have channelInfoOn. */
+    const bool is_chosen =
+        wkim_config_is_set(r->c, "datasource.membersOn") || wk_preset(r->c, WK_PRESET_WUKONGIM2);
+
     if (check_on(r, "datasource.membersOn") && !check_filled(r, "datasource.addr") &&
         !check_on(r, "datasource.inProcess"))
         check_say(r, 1, "datasource.addr", "required when datasource.membersOn is true");
     if (check_on(r, "datasource.channelInfoOn") && check_filled(r, "datasource.addr") &&
         !check_on(r, "datasource.membersOn"))
-        check_say(r, 0, "datasource.channelInfoOn",
-                  "has no effect while datasource.membersOn is false");
+        check_say(r, !is_chosen, "datasource.channelInfoOn",
+                  "has no effect while datasource.membersOn is false: set that key explicitly");
 }
 
 static void check_client_api(struct report *r)
@@ -601,6 +611,8 @@ static void check_client_api(struct report *r)
         check_say(r, 1, "demo.openSignIn", "needs clientApi.addr");
     if (!on && check_on(r, "clientApi.page"))
         check_say(r, 0, "clientApi.page", "has no effect without clientApi.addr");
+    if (!on && check_on(r, "clientApi.onSockets"))
+        check_say(r, 0, "clientApi.onSockets", "has no effect without clientApi.addr");
     for (size_t i = 0; !on && i < sizeof(keys) / sizeof(keys[0]); i++)
         if (check_filled(r, keys[i]))
             check_say(r, 0, keys[i], "has no effect without clientApi.addr");

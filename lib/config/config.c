@@ -110,7 +110,9 @@ const char *wk_config_nearest(const char *key)
     const char *name = NULL;
 
     for (int i = 0; i < WK_CONFIG_KEYS; i++) {
-        size_t d = wk_config_distance(key, wk_config_keys[i].name);
+        const size_t n = strlen(key), other_n = strlen(wk_config_keys[i].name);
+        const bool may_be_nearer = n < other_n + best && other_n < n + best;
+        size_t d = may_be_nearer ? wk_config_distance(key, wk_config_keys[i].name) : best;
 
         if (d < best) {
             best = d;

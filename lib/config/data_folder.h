@@ -9,7 +9,10 @@
 #include <stdbool.h>
 #include <wkim/config.h>
 
-/* Whether the configuration names no other node, from which lost data could come back. */
+/* A member of a cluster keeps this file in rootDir, to find the others after losing its data. */
+#define WK_LAST_MEMBERS_FILE "members.json"
+
+/* Whether the node knows of no other node, from which lost data could come back. */
 bool wk_data_folder_is_only_copy(const wkim_config *c);
 /* Returns WKIM_OK if the node may open or create its store, and otherwise WKIM_ENOTFOUND with the
  * ways out.  It changes no file. */

@@ -422,7 +422,7 @@ int wk_http_start(struct wk_http **out, wkim_node *node, const wkim_config *cfg,
         return rc;
     }
     wkim_node_set_report(node, wk_status_report, h);
-    wk_client_tunnel_open(h);
+    wk_client_tunnel_open(h, cfg);
     *out = h;
     return WKIM_OK;
 }

@@ -11,6 +11,7 @@
 #include "base/error.h"
 #include "base/folder.h"
 #include "config/changes.h"
+#include "config/data_folder.h"
 #include "config/doors.h"
 #include "config/first_start.h"
 #include "config/load/load.h"
@@ -19,6 +20,7 @@
 #include "listen/stream.h"
 #include "node/peers/seeds.h"
 #include "registry/registry.h"
+#include "store/level.h"
 
 #define FLAGS_KNOWN                                                                                \
     (WKIM_LOAD_ENV | WKIM_LOAD_OPTIONAL | WKIM_LOAD_NO_CERTIFICATES | WKIM_LOAD_ALL_CERTIFICATES | \
@@ -109,6 +111,15 @@ static void check_join_token(const wkim_config *cfg, struct wk_problems *p)
                         "with cluster.joinTokenOptional: true");
 }
 
+/* This is no error either, because a restore checks the file while the data is missing. */
+static void check_data_folder(const wkim_config *cfg, struct wk_problems *p)
+{
+    wkim_error why;
+
+    if (wk_data_folder_check(cfg, wkim_config_get(cfg, "dataDir"), &why) != WKIM_OK)
+        wk_problems_add(p, 0, "config: this node would not start: %s", why.text);
+}
+
 static void check_public_address(const wkim_config *cfg, struct wk_problems *p)
 {
     const char *url = wkim_config_get(cfg, "external.watchUrl");
@@ -153,6 +164,35 @@ static void check_upgrade(const wkim_config *cfg, const char *path, struct wk_pr
     wk_changes_report_old_values(cfg, check_note, p);
 }
 
+/* The files of `init` have both keys now, and any other ends the note by setting its key. */
+static void check_new_keys(const wkim_config *cfg, struct wk_problems *p)
+{
+    if (!wkim_config_is_set(cfg, "storage.requireDataDir") && wk_data_folder_is_only_copy(cfg))
+        wk_problems_add(p, -1,
+                        "upgrade: once this node has data, set storage.requireDataDir: true, so "
+                        "that it does not start empty when its disk is not mounted. Remove the key "
+                        "before you go back to 0.10.0");
+    if (!wkim_config_is_set(cfg, "clientApi.onSockets") && *wkim_config_get(cfg, "clientApi.addr"))
+        wk_problems_add(p, -1,
+                        "upgrade: WebSockets no longer carry requests of the client API, and the "
+                        "adapter uses HTTP. If you publish that API, set clientApi.onSockets: "
+                        "true. Remove the key before you go back to 0.10.0");
+}
+
+static void check_level(const wkim_config *cfg, struct wk_problems *p)
+{
+    char state[PATH_MAX];
+
+    (void)snprintf(state, sizeof(state), "%s/state", wkim_config_get(cfg, "dataDir"));
+    const uint32_t level = wk_format_level(state);
+
+    if (level < WK_LEVEL_FLOOR)
+        wk_problems_add(p, -1,
+                        "upgrade: the data is at feature level %u. A start raises it to %u, which "
+                        "cannot be undone and needs %s or later, so take a backup first (%s)",
+                        level, WK_LEVEL_FLOOR, WK_LEVEL_FLOOR_RELEASE, WK_LEVEL_FLOOR_MANUAL);
+}
+
 int wkim_config_load(wkim_config *cfg, const char *path, uint32_t flags,
                      wkim_config_report_fn report, void *user)
 {
@@ -166,9 +206,15 @@ int wkim_config_load(wkim_config *cfg, const char *path, uint32_t flags,
         check_callbacks(cfg, &problems);
         check_sign_in(cfg, &problems);
         check_minutes(cfg, &problems);
-        check_join_token(cfg, &problems);
         check_public_address(cfg, &problems);
+    }
+    /* These conclude from keys that are not set, which may be in what could not be read. */
+    if (flags & WKIM_LOAD_FOR_SERVER && !problems.is_misread) {
+        check_join_token(cfg, &problems);
+        check_data_folder(cfg, &problems);
+        check_level(cfg, &problems);
         check_upgrade(cfg, path, &problems);
+        check_new_keys(cfg, &problems);
     }
     return problems.errors ? wk_refuse(WKIM_ECONFIG, "%s", problems.first.text) : WKIM_OK;
 }

@@ -12,6 +12,7 @@
 #include "base/mem.h"
 #include "base/sized.h"
 #include "config/config.h"
+#include "config/data_folder.h"
 #include "fulltext/fulltext.h"
 #include "http/http.h"
 #include "http/manager/logs.h"
@@ -69,6 +70,8 @@ int wkim_service_new(wkim_service **out, const wkim_config *cfg,
         pthread_mutex_init(&s->signin.keyring.lock, NULL);
     if (rc == WKIM_OK && options)
         rc = WK_SIZED_IN(&s->options, options, "wkim_service_options");
+    if (rc == WKIM_OK) /* before anything is written where a disk should be mounted */
+        rc = wk_data_folder_check(cfg, wkim_config_get(cfg, "dataDir"), wk_error_last());
     if (rc == WKIM_OK)
         rc = wk_config_clone(&s->config, cfg);
     if (rc == WKIM_OK)

@@ -29,7 +29,7 @@ PAYLOADS = [TEXT, TYPING, '{"type":99}', '{"type":1000}', '{"type":2000}']
 def from_init():
     """What `wkim-server init` writes, without its folder, its addresses and its limits on a sender's rate."""
     with tempfile.TemporaryDirectory() as folder:
-        subprocess.run([srv.PROGRAM, "init"], cwd=folder, check=True, capture_output=True)
+        subprocess.run([srv.PROGRAM, "init", "--set", "rootDir=.", "--set", "storage.requireDataDir=false"], cwd=folder, check=True, capture_output=True)
         lines = (pathlib.Path(folder) / "wk.yaml").read_text().splitlines()
         shown = subprocess.run([srv.PROGRAM, "check-config", "-v", "-c", "wk.yaml"], cwd=folder, check=True,
                                capture_output=True, text=True).stdout

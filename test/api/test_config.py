@@ -145,8 +145,8 @@ class Config(unittest.TestCase):
         self.assertRegex(err, r"(?m)^config: wk\.yaml:3:\d+: ")
         self.assertRegex(self.check(text="tag:\n\texpire: 7m\n")[1], r"(?m)^config: wk\.yaml:2:1: .*indent by blanks, not tabs")
 
-    def test_a_second_document_is_warned_of(self):
-        self.assertIn('wk.yaml:3: what follows "---" is not read', self.check(text="mode: debug\n---\ntokenAuthOn: true\n")[1])
+    def test_a_second_document_is_refused(self):
+        self.assert_bad('config: wk.yaml:3: what follows "---" is not read: remove that line', text="mode: debug\n---\ntokenAuthOn: true\n")
         self.assertNotIn("not read", self.check(text="---\nmode: debug\n---\n")[1])
 
     def test_a_file_that_is_not_utf8_is_told_with_the_line(self):
@@ -182,8 +182,9 @@ class Config(unittest.TestCase):
         self.assertEqual(self.value("tag.expire", text='{"tag": {"expire": "7m"}}', name="wk.json"), "7m")
 
     def test_unknown_keys_warn_with_a_hint_and_fail_when_strict(self):
-        text = "cluster:\n  nodeid2: 1\n"
-        line = ('config: unknown key "cluster.nodeid2" at wk.yaml:2 (did you mean "cluster.nodeId"?)')
+        self.assert_bad('config: unknown key "cluster.nodeid2" at wk.yaml:2 (did you mean "cluster.nodeId"?)', text="cluster:\n  nodeid2: 1\n")
+        text = "cluster:\n  nodeName: a\n"
+        line = ('config: unknown key "cluster.nodeName" at wk.yaml:2 (did you mean "cluster.nodeId"?)')
         code, err, _ = self.check(text=text)
         self.assertEqual(code, 0)
         self.assertIn("warning: " + line, err.splitlines())
@@ -191,7 +192,7 @@ class Config(unittest.TestCase):
         self.assertEqual(code, 78)
         self.assertIn("warning: " + line, err.splitlines())
         self.assert_bad('config: unknown key "httpAdr" at flag --set (did you mean "httpAddr"?)', "--set", "httpAdr=127.0.0.1:1")
-        code, err, _ = self.check("--strict-config", env={"WK_TOKEN_AUTH_ON": "true"})
+        code, err, _ = self.check(env={"WK_TOKEN_AUTH_ON": "true"})
         self.assertEqual(code, 78)
         self.assertIn("WK_TOKEN_AUTH_ON (did you mean WK_TOKENAUTHON?)", err)
         _, err, _ = self.check(env={"WK_NO_SUCH_KEY": "1"})

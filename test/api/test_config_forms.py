@@ -230,8 +230,8 @@ class Forms(unittest.TestCase):
                              f"warning: .*{kind}Config.* unused without {kind}Addr")
 
     def test_the_hint_finds_a_key_that_is_indented_too_far(self):
-        self.assertIn('did you mean "webhook.httpAddr"', self.check("external:\n  webhook:\n    httpAddr: http://a/"))
-        self.assertIn('did you mean "tokenAuthOn"', self.check("external:\n  tokenAuthOn: true"))
+        self.assertIn('did you mean "webhook.httpAddr"', self.check("external:\n  webhook:\n    httpAddr: http://a/", code=78))
+        self.assertIn('did you mean "tokenAuthOn"', self.check("external:\n  tokenAuthOn: true", code=78))
 
     def test_a_grpc_target_may_name_its_resolver(self):
         self.expect("webhook.grpcAddr: dns:///hook:6979", "webhook.grpcAddr: hook:6979")

@@ -254,7 +254,7 @@ class Starts(unittest.TestCase):
         for address, code in ("0.0.0.0:5172", 78), (":5172", 78), ("[::]:5172", 78), ("127.0.0.1:5172", 0), ("[::1]:5172", 0):
             with self.subTest(address), tempfile.TemporaryDirectory() as folder:
                 run = {"cwd": folder, "env": ENVIRONMENT, "capture_output": True, "text": True}
-                subprocess.run([PROGRAM, "init", "-c", "wk.yaml"], check=True, **run)
+                subprocess.run([PROGRAM, "init", "-c", "wk.yaml", "--set", "rootDir=."], check=True, **run)
                 done = subprocess.run([PROGRAM, "check-config", "-c", "wk.yaml", "--strict-config", "--set=demo.on=true",
                                        "--set=demo.openSignIn=true", f"--set=demo.addr={address}"], check=False, **run)
                 self.assertEqual((done.returncode, "demo.openSignIn" in done.stderr), (code, bool(code)), done.stderr)

@@ -167,7 +167,7 @@ class Addresses(InFolder):
 
     def test_settings_without_effect_are_reported(self) -> None:
         bucket = "--set files.s3.publicUrl=https://s3.example.com --set files.s3.bucket=b --set files.s3.accessKey=a --set files.s3.secretKey=s"
-        self.shell(f"wkim-server init; wkim-server init -c bucket.yaml {bucket}; wkim-server init a.example b.example")
+        self.shell(f"wkim-server init --set rootDir=a; wkim-server init -c bucket.yaml --set rootDir=b {bucket}; wkim-server init a.example b.example")
         self.assertEqual([path.name for path in self.dir.glob("*.yaml") if "files.dir" in path.read_text()], ["wk.yaml"])
         check = "wkim-server check-config -c wk.yaml "
         self.assertNotIn("files", self.shell("printf 'files:\\n  maxSize: 1MiB\\n' >>wk.yaml; " + check + "--strict-config"))

@@ -26,11 +26,12 @@ HEADERS = "X-WK-Content-Epoch", "X-WK-Upgrade-Needed", "Retry-After", "WWW-Authe
 VOLATILE = re.compile(rb'"(cost|version|coverage|next_cursor|cursor|next_update_cursor)": ?("[^"]*"|\d+)')
 LONG_PAGE = {**ROOM, "limit": 100}
 PATIENT = {"limits": {"httpRequestTimeout": "10m"}}
+PUBLISHED = {"clientApi": {"onSockets": True}}
 
 
 class Case(srv.Running, unittest.TestCase):
     def start(self, options: dict[str, Any] | None = None) -> Caller:
-        self.server = client_api.serve(self, srv.merged(PATIENT, options or {}))
+        self.server = client_api.serve(self, srv.merged({**PATIENT, **PUBLISHED}, options or {}))
         return Caller(self.server, "insider")
 
     def connect(self, caller: Caller, origin: str | None = None) -> Socket:
@@ -160,8 +161,14 @@ class Offers(Case):
         self.addCleanup(client.close)
         self.assertFalse(is_offered(client))
 
+    def test_a_client_api_that_is_not_published_is_only_on_its_own_port(self) -> None:
+        self.server = client_api.serve(self)
+        caller = Caller(self.server, "insider")
+        socket = self.connect(caller)
+        self.assertEqual((socket.is_offered, socket.call("/user/blocked", {}).status, caller.call("/user/blocked", {})[0]), (False, 421, 200))
+
     def test_a_node_without_a_client_api_offers_nothing(self) -> None:
-        self.server = self.serve({"tokenAuthOn": True, "managerToken": "manager"}, token="manager")
+        self.server = self.serve({**PUBLISHED, "tokenAuthOn": True, "managerToken": "manager"}, token="manager")
         socket = self.connect(Caller(self.server, "insider"))
         self.assertEqual((socket.is_offered, socket.call("/user/blocked", {}).status, socket.ping()), (False, 421, True))
 

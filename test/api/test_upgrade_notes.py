@@ -47,10 +47,22 @@ class Check(unittest.TestCase):
         self.assertIn("cluster.joinToken", self.check(f"defaults: 0.7\nmanagerToken: {SECRET}\ncluster.initNodes: [1001@a, 1002@b]"))
 
     def test_a_file_from_the_last_init_gets_one_note_and_a_new_one_none(self):
-        self.assertRegex(self.check(f"defaults: 0.7\nmanagerToken: {SECRET}"), r"\Aconfig: ok, 0 warnings\ninfo: upgrade: retention.on .*\n\Z")
+        self.assertRegex(self.check(f"defaults: 0.7\nmanagerToken: {SECRET}\nstorage.requireDataDir: false"), r"\Aconfig: ok, 0 warnings\ninfo: upgrade: retention.on .*\n\Z")
         self.command("init")
         self.assertEqual(self.command("check-config", "-c", "wk.yaml"), "config: ok, 0 warnings\n")
         self.assertNotIn("defaults", (self.folder / "wk.yaml").read_text())
+
+    def test_it_advises_the_keys_that_a_file_from_an_earlier_init_lacks(self):
+        old = "# Written by wkim-server init.\nclientApi.addr: 127.0.0.1:5400\n"
+        self.assertRegex(self.check(old), "(?s)storage.requireDataDir: true.*clientApi.onSockets: true")
+        self.assertNotIn("requireDataDir", self.check(f"{old}cluster: {{seed: [a], joinToken: {SECRET}}}"))
+
+    def test_it_says_that_older_data_is_raised_for_good(self):
+        state = self.folder / "wukongim/data/state"
+        state.mkdir(parents=True)
+        for level, is_said in (8, True), (9, False):
+            (state / "FORMAT").write_text(f"wkim store {level + 2}\n")
+            self.assertEqual("cannot be undone" in self.check(""), is_said)
 
     def test_an_older_value_of_defaults_gets_a_warning(self):
         self.assertIn("warning: config: defaults: 0.6 has no effect", self.check("defaults: 0.6"))

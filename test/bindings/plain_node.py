@@ -53,12 +53,14 @@ class Embedded(unittest.TestCase):
     def test_moderation_needs_an_address(self):
         with self.assertRaisesRegex(wkim.Error, "http_addr: required"):
             self.start(MODERATED)
+        with self.assertRaisesRegex(wkim.Error, "needs webhook.before_send.enabled"):
+            self.start({"webhook.before_send.http_addr": "http://127.0.0.1:8090"})
 
     def test_keys_of_a_service_give_warnings(self):
         ignored = {"httpAddr": "127.0.0.1:5001", "search.on": True, "auth.users": "admin:secret:*",
                    "message.editWindow": "1m", "webhook.before_send.http_addr": "http://127.0.0.1:8090"}
         with self.assertLogs("wkim", "WARNING") as log:
-            self.start({**ignored, "manager.on": False, "tokenAuthOn": True}).close()
+            self.start({**ignored, "manager.on": False, "webhook.before_send.enabled": False, "tokenAuthOn": True}).close()
         warned = [line.split("key=")[1].split()[0] for line in log.output if "config_ignored" in line]
         self.assertCountEqual(warned, ignored)
 

@@ -45,7 +45,7 @@ class Init(unittest.TestCase):
 
     def test_one_node(self):
         self.init()
-        self.init("-c", "other.yaml")
+        self.init("-c", "other.yaml", "--set", "rootDir=other")
         self.assertNotEqual(self.secrets("wk.yaml"), self.secrets("other.yaml"))
         self.assertEqual((self.dir / "wk.yaml").stat().st_mode & 0o777, 0o600)
         self.assertIn('files.minCharge: "8KiB"', (self.dir / "wk.yaml").read_text())

@@ -46,8 +46,6 @@ Most changes need a restart; some keys can be [reloaded](../operations/monitorin
   set to another value. Only the files of `previous` secrets and of `files.s3.sessionToken` may be empty.
 - The file can be a pipe. Each start, reload and command then waits up to 5 seconds for a program to write to it. Otherwise
   the start fails, and a reload keeps the old configuration.
-- A variable that is nearly a key's, such as `WK_MANAGER_TOKEN_FILE`, gets a warning, which fails `--strict-config`. If the
-  key is set, only a name that differs in nothing but underscores does, so a back-end's own `WKIM_MANAGER_TOKEN` passes.
 - Nothing is expanded. A [secret that was left unfilled](../operations/security.md#unfilled-secrets) gets a warning, and so do quotes
   that became part of a value, and a no-break space outside the file's quotes and comments.
 - YAML aliases and merge keys work, up to depth 16 and 100,000 expanded keys and values. Define
@@ -57,6 +55,22 @@ Most changes need a restart; some keys can be [reloaded](../operations/monitorin
   `[::]:port` accept IPv4 and IPv6, as does `0.0.0.0` on the HTTP ports.
 - Defaults follow CPU affinity and cgroup limits. The sizes of caches and queues are those of a large
   host. Unless you set them, they [shrink with the memory](../operations/performance.md#memory).
+
+## Unknown keys
+
+An unknown key gets only a warning, so that an earlier release starts with the file. `--strict-config` refuses it. These mistakes always stop the start:
+
+| Mistake | Examples |
+|---|---|
+| The key is a real one with a wrong letter, or two in a long name, or it is abbreviated or spelt as in other programs | `clients.startChat`, `clientJwt.iss`, `webhook.beforeSend.enabled`, `search.enabled` |
+| A real key is in the wrong section, or in none | `external.tokenAuthOn`, `startChats` |
+| A section has a value, or a key has keys | `retention: 90d` |
+| The key is in `limits` or `clients`, where each key is a protection of its own | `limits.messagesPerMinute` |
+| The key is in `webhook.before_send`, `retention`, `datasource`, `clientJwt` or a section for TLS, and that protection is neither on nor switched off explicitly | `retention.days` |
+| A switch for moderation, access, tokens, TLS or retention has no value, or such a limit has none and is off by default. Any other key without a value has its default | `startChats:` |
+
+A `WK_` variable stops the start if it is misspelt, such as `WK_TOKEN_AUTH_ON`, or if its section would stop a key. A back-end may have its own variables for a secret that is set,
+such as `WKIM_MANAGER_TOKEN`. On the command line, every unknown key is an error.
 """
 COMPATIBILITY = """\
 The key `compat` selects [WuKongIM's dialects](../operations/migration.md#dialects). A new app needs it only for

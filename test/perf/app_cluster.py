@@ -88,7 +88,7 @@ class NodeFromInit(LimitedNode):
         members = [options["cluster.initNodes"]] if "cluster.initNodes" in options else []
         self.config = folder.parent / (f"node{options['cluster.nodeId']}.yaml" if members else "wk.yaml")
         if not self.config.exists():
-            subprocess.run([self.program, "init", *members, "--out", folder.parent], check=True, stdout=subprocess.DEVNULL)
+            subprocess.run([self.program, "init", *(members or ["--set", f"rootDir={folder}"]), "--out", folder.parent], check=True, stdout=subprocess.DEVNULL)
         return ["--config", str(self.config), *super().arguments(folder, options)[2:]]
 
 

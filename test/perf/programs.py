@@ -131,6 +131,8 @@ class Node(Program):
         if "clientApi.addr" in options:  # each node needs its own
             (self.client_api,) = srv.free_ports(1, PORTS)
             options["clientApi.addr"] = "127.0.0.1:%d" % self.client_api
+            if pathlib.Path(program).resolve() == SERVER:  # 0.10.0 lacks the key, and behaves as with it
+                options["clientApi.onSockets"] = "true"
         self.program = program
         super().__init__([str(program), *self.arguments(folder, options)], folder.with_suffix(".log"))
 

@@ -76,9 +76,11 @@ export class Server {
     return s;
   }
 
-  // JSON text is valid YAML.
+  // JSON text is valid YAML. The apps' client API counts as published, so that the adapter uses its socket.
   configure() {
-    return writeFile(this.config, JSON.stringify(this.options));
+    const { clientApi } = this.options;
+    const published = FOR_APPS && clientApi?.addr && { clientApi: { onSockets: true, ...clientApi } };
+    return writeFile(this.config, JSON.stringify({ ...this.options, ...published }));
   }
 
   async start() {

@@ -4,8 +4,12 @@ kind: Secret
 metadata:
   name: {{ .Release.Name }}-config
   labels: {{- include "wkim.labels" . | nindent 4 }}
+{{- $config := deepCopy .Values.config }}
+{{- if and ($config.clientApi).addr (not (hasKey ($config.clientApi | default dict) "onSockets")) }}
+{{- $_ := set $config.clientApi "onSockets" true }}
+{{- end }}
 data:
-  wk.yaml: {{ toYaml .Values.config | b64enc | quote }}
+  wk.yaml: {{ toYaml $config | b64enc | quote }}
 {{- if not .Values.existingSecret }}
 {{- $name := printf "%s-tokens" .Release.Name }}
 {{- $installed := lookup "v1" "Secret" .Release.Namespace $name }}

@@ -7,7 +7,9 @@
 #include <strings.h>
 
 #include "config/config.h"
+#include "config/protect.h"
 #include "config/secrets.h"
+#include "config/spelling.h"
 
 #define PATH_BYTES_MAX 256
 #define MERGED_MAX 64
@@ -201,6 +203,28 @@ static void document_note_secret(struct walk *w, const yaml_node_t *name, const 
                         wk_config_keys[key].name, document_where(w, name));
 }
 
+/* Whether the value asks for nothing, as that of a section whose keys are all commented out. */
+static bool document_is_nothing(const struct walk *w, const yaml_node_t *value)
+{
+    const bool is_empty = value->type == YAML_SEQUENCE_NODE
+                              ? value->data.sequence.items.start == value->data.sequence.items.top
+                              : !*document_text(value);
+
+    return document_is_null(value) || (is_empty && wk_spelling_first_of_section(w->path));
+}
+
+/* Null, {} and [] leave a key unset.  An empty text does too, but the rules can see it. */
+static void document_note_no_value(struct walk *w, const yaml_node_t *name,
+                                   const yaml_node_t *value)
+{
+    const int key = wk_config_find(w->path, NULL);
+    const bool has_text = value->type == YAML_SCALAR_NODE && !document_is_null(value);
+
+    if (key >= 0 && !has_text && wk_protection_needs_value(key))
+        wk_config_put(w->cfg, w->path, "", false, WKIM_SOURCE_FILE, document_where(w, name),
+                      w->problems);
+}
+
 static void document_read_map(struct walk *w, const yaml_node_t *map, int depth);
 
 static void document_read_pair(struct walk *w, const yaml_node_t *name, const yaml_node_t *value,
@@ -218,7 +242,7 @@ static void document_read_pair(struct walk *w, const yaml_node_t *name, const ya
         document_fail(w, name, "key empty or too long");
     } else if (value->type == YAML_MAPPING_NODE) {
         document_read_map(w, value, depth + 1);
-    } else if (!document_is_null(value)) {
+    } else if (!document_is_nothing(w, value)) {
         document_note_repeat(w, name);
         document_note_place(w, name, value);
         if (value->type == YAML_SEQUENCE_NODE)
@@ -226,8 +250,10 @@ static void document_read_pair(struct walk *w, const yaml_node_t *name, const ya
         else
             document_put(w, value, false);
     }
-    if (w->path[base])
+    if (w->path[base]) {
+        document_note_no_value(w, name, value);
         document_note_secret(w, name, value);
+    }
     w->path[base] = '\0';
 }
 

@@ -1,9 +1,11 @@
 #include "config/load/load.h"
 
+#include "base/error.h"
 #include "base/mem.h"
 #include "base/secret.h"
 #include "config/config.h"
 #include "config/secrets.h"
+#include "config/spelling.h"
 
 #include <ctype.h>
 #include <errno.h>
@@ -14,6 +16,7 @@
 #include <strings.h>
 
 #define ENV_BYTES_MAX 96 /* longest WK_ name with its NUL; longer ones are unknown */
+#define TYPO_BYTES_MIN 11 /* shorter names, such as WK_NODE, resemble a key by chance */
 #define FILE_SUFFIX "_FILE"
 
 /* cluster.nodeId -> WK_CLUSTER_NODEID */
@@ -71,6 +74,20 @@ static bool env_resembles(const char *entry, const char *name, bool secret, bool
     return strncmp(entry, "WK_", 3) == 0 && strcmp(typed, meant) == 0;
 }
 
+static bool env_is_unset(const wkim_config *cfg, int i)
+{
+    const struct wk_config_entry *e = &cfg->entries[i];
+
+    return e->source == WKIM_SOURCE_DEFAULT || !e->text || !*e->text;
+}
+
+/* A back-end that shares the environment may have its own names for the secrets. */
+static bool env_typo_stops(const wkim_config *cfg, const char *entry, int i)
+{
+    return strncmp(entry, "WK_", 3) == 0 && !(wk_config_keys[i].flags & WK_CONFIG_INERT) &&
+           (wk_config_keys[i].kind != WK_CONFIG_SECRET || env_is_unset(cfg, i));
+}
+
 /* Most unknown names are another program's (Kubernetes makes WK_SERVICE_HOST), but not one like
  * WK_TOKEN_AUTH_ON: who wrote it believes that it counts.  Where the key has a value from any
  * source, a less similar name is taken for the back-end's own copy or an entry point's input. */
@@ -81,18 +98,40 @@ static bool env_warn_of_typo(const wkim_config *cfg, const char *entry, size_t n
 
     for (const struct wk_config_key *k = wk_config_keys; k < wk_config_keys + WK_CONFIG_KEYS; k++) {
         env_name(k->name, name);
-        const struct wk_config_entry *e = &cfg->entries[k - wk_config_keys];
-        const bool unset = e->source == WKIM_SOURCE_DEFAULT || !e->text || !*e->text;
+        const int i = (int)(k - wk_config_keys);
+        const bool unset = env_is_unset(cfg, i);
         const bool secret = unset && k->kind == WK_CONFIG_SECRET;
         const bool as_file = unset && env_resembles(entry, name, secret, true);
 
         if (as_file || env_resembles(entry, name, secret, false)) {
-            wk_problems_add(p, 0, "config: unknown environment variable %.*s (did you mean %s%s?)",
+            wk_problems_add(p, env_typo_stops(cfg, entry, i),
+                            "config: unknown environment variable %.*s (did you mean %s%s?)",
                             (int)name_n, entry, name, as_file ? FILE_SUFFIX : "");
             return true;
         }
     }
     return false;
+}
+
+/* Judges a WK_ variable as a key of a file is judged.  False: it is another program's. */
+static bool env_judge_unknown(const wkim_config *cfg, const char *entry, size_t name_n,
+                              struct wk_problems *p)
+{
+    char typed[ENV_BYTES_MAX], name[ENV_BYTES_MAX];
+    wkim_error why;
+
+    (void)snprintf(typed, sizeof(typed), "%.*s", (int)name_n, entry);
+    /* Kubernetes makes such names for a service called wk-clients. */
+    if (strstr(typed, "_SERVICE_") || strstr(typed, "_PORT"))
+        return false;
+    const char *key = name_n >= TYPO_BYTES_MIN ? wk_spelling_typo_of(typed + 3) : NULL;
+
+    (void)wk_fail(&why, WKIM_ENOTFOUND, "config: unknown environment variable %s", typed);
+    if (!key || !env_typo_stops(cfg, entry, wk_config_find(key, NULL)))
+        return wk_config_keep_unknown(typed + 3, &why, p);
+    env_name(key, name);
+    wk_problems_add(p, 1, "%s (did you mean %s?)", why.text, name);
+    return true;
 }
 
 /* The configuration key that belongs to NAME=value.  NULL: none. */
@@ -212,7 +251,8 @@ static void env_read(wkim_config *cfg, char *const *environment, enum env_kind k
         } else if (strncmp(entry, "WK_", 3) != 0) {
             (void)env_warn_of_typo(cfg, entry, n, p);
         } else if (!wk_config_env_v3(cfg, entry, p) &&
-                   !env_warn_of_typo(cfg, entry, n, p) && used + n + 2 < sizeof(unknown)) {
+                   !env_warn_of_typo(cfg, entry, n, p) && !env_judge_unknown(cfg, entry, n, p) &&
+                   used + n + 2 < sizeof(unknown)) {
             (void)snprintf(unknown + used, sizeof(unknown) - used, " %.*s", (int)n, entry);
             used += n + 1;
         }

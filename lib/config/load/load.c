@@ -155,6 +155,7 @@ void wk_config_load(wkim_config *cfg, const char *path, uint32_t flags, struct w
 {
     load_read(cfg, path, flags, p);
     wk_config_settle(cfg, p);
+    p->is_misread = p->errors > 0;
     (void)wkim_config_check(cfg, load_report, p);
     load_check_hosts(cfg, p);
     load_check_folder(cfg, "rootDir", p);

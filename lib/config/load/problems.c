@@ -3,7 +3,9 @@
 #include "base/error.h"
 #include "base/mem.h"
 #include "config/config.h"
+#include "config/protect.h"
 #include "config/secrets.h"
+#include "config/spelling.h"
 
 #include <stdarg.h>
 #include <stdio.h>
@@ -34,6 +36,7 @@ void wk_problems_add(struct wk_problems *p, int level, const char *fmt, ...)
 
 struct wk_refused {
     int key, alias, source;
+    const struct wk_protection *section; /* of an unknown key; NULL for a bad value */
     bool replaced; /* by a later value of the same source */
     wkim_error why;
 };
@@ -50,6 +53,7 @@ static void problems_keep(struct wk_problems *p, const char *key, int source, co
         return;
     }
     one.key = wk_config_find(key, &one.alias);
+    one.section = one.key < 0 ? wk_protection_of(key) : NULL;
     p->refused = all;
     all[p->n_refused++] = one;
 }
@@ -60,6 +64,31 @@ void wk_config_refuse(const char *key, const char *reason, const char *where, st
 
     (void)wk_fail(&why, WKIM_ECONFIG, "config: %s: %s [%s]", key, reason, where);
     problems_keep(p, key, WKIM_SOURCE_FILE, &why);
+}
+
+bool wk_config_keep_unknown(const char *name, const wkim_error *why, struct wk_problems *p)
+{
+    const struct wk_protection *section = wk_protection_of(name);
+
+    if (section && section->what)
+        problems_keep(p, name, WKIM_SOURCE_FILE, why);
+    return section && section->what;
+}
+
+/* A file may hold keys of a later release or of other programs, which only warn. */
+static void problems_unknown(const char *key, const char *where, struct wk_problems *p)
+{
+    const char *first = wk_spelling_first_of_section(key), *meant = wk_spelling_meant(key);
+    const wkim_error why = *wkim_last_error();
+
+    if (first)
+        wk_problems_add(p, 1, "config: %.64s: is a section and takes no value, but keys such as "
+                              "%s [%s]", key, first, where);
+    else if (meant)
+        wk_problems_add(p, 1, "config: unknown key \"%.64s\" at %s (did you mean \"%s\"?)", key,
+                        where, meant);
+    else if (!wk_config_keep_unknown(key, &why, p))
+        wk_problems_add(p, 0, "%s", why.text);
 }
 
 void wk_config_put(wkim_config *cfg, const char *key, const char *value, int add, int source,
@@ -76,8 +105,10 @@ void wk_config_put(wkim_config *cfg, const char *key, const char *value, int add
     }
     if (rc == WKIM_ECONFIG)
         problems_keep(p, key, source, wkim_last_error());
-    else if (rc != WKIM_OK) /* files may hold keys of other programs */
-        wk_problems_add(p, rc != WKIM_ENOTFOUND, "%s", wkim_last_error()->text);
+    else if (rc == WKIM_ENOTFOUND)
+        problems_unknown(key, where, p);
+    else if (rc != WKIM_OK)
+        wk_problems_add(p, 1, "%s", wkim_last_error()->text);
 }
 
 void wk_config_put_blank(wkim_config *cfg, const char *key, int source, const char *where,
@@ -95,7 +126,12 @@ void wk_config_settle(const wkim_config *cfg, struct wk_problems *p)
     for (size_t i = 0; i < p->n_refused; i++) {
         const struct wk_refused *r = &p->refused[i];
 
-        if (r->replaced || wk_config_outranked(cfg, r->key, r->source, r->alias))
+        if (r->section && wk_protection_is_missing(r->section, cfg))
+            wk_problems_add(p, 1, "%s; without it, %s is off: correct or remove it", r->why.text,
+                            r->section->what);
+        else if (r->section)
+            wk_problems_add(p, 0, "%s", r->why.text);
+        else if (r->replaced || wk_config_outranked(cfg, r->key, r->source, r->alias))
             wk_problems_add(p, -1, "%s; ignored, another value overrides it", r->why.text);
         else if (!wk_config_has_effect(cfg, r->key))
             wk_problems_add(p, 0, "%s; ignored, the key has no effect", r->why.text);

@@ -20,6 +20,7 @@ struct wk_problems {
     struct wk_refused *refused; /* bad values that wait for wk_config_settle */
     size_t n_refused;
     int errors;
+    bool is_misread;  /* a source had an error, so a key that is not set may well be in it */
     wkim_error first; /* of the errors */
 };
 /* level: 1 error, 0 warning, -1 information */
@@ -35,6 +36,9 @@ void wk_config_put_blank(wkim_config *cfg, const char *key, int source, const ch
 /* Keeps a value of the file that has the wrong shape for its key, which must be a known one. */
 void wk_config_refuse(const char *key, const char *reason, const char *where,
                       struct wk_problems *p);
+/* Keeps an unknown key, or a variable without WK_, for wk_config_settle if it lies in a section
+ * whose protection may be off.  Returns whether it does. */
+bool wk_config_keep_unknown(const char *name, const wkim_error *why, struct wk_problems *p);
 /* Reports and frees the bad values once all sources are read.  Only a value that would have been
  * used is an error. */
 void wk_config_settle(const wkim_config *cfg, struct wk_problems *p);

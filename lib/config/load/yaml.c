@@ -135,7 +135,8 @@ static int yaml_check(struct loader *l, yaml_parser_t *parser, FILE *f)
 
         yaml_event_delete(&ev);
         if (was_read && type == YAML_MAPPING_START_EVENT)
-            wk_problems_add(l->problems, 0, "config: %s:%zu: what follows \"---\" is not read",
+            wk_problems_add(l->problems, 1,
+                            "config: %s:%zu: what follows \"---\" is not read: remove that line",
                             l->file, mark.line + 1);
         if (type == YAML_STREAM_END_EVENT || (was_read && type != YAML_DOCUMENT_START_EVENT))
             return 1;

@@ -320,7 +320,7 @@ static bool tunnel_admits(void *http, wkim_slice upgrade)
     return wk_head_parse(&head, upgrade) == 0 && wk_client_allows_socket(http, &head);
 }
 
-void wk_client_tunnel_open(struct wk_http *h)
+void wk_client_tunnel_open(struct wk_http *h, const wkim_config *cfg)
 {
     static const struct wk_tunnel_server server = { .admits = tunnel_admits, .take = tunnel_take };
     static const struct wk_exchange_ops ops = { .answer = tunnel_answer,
@@ -328,7 +328,8 @@ void wk_client_tunnel_open(struct wk_http *h)
                                                 .end = tunnel_end };
 
     h->client_api->exchanges = &ops;
-    if (h->threads[0].listeners[WK_SIDE_CLIENT].thread)
+    if (h->threads[0].listeners[WK_SIDE_CLIENT].thread &&
+        wkim_config_int(cfg, "clientApi.onSockets"))
         wk_tunnel_serve(h->node, &server, h);
 }
 

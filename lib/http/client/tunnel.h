@@ -7,7 +7,7 @@
 #include "http/request.h"
 
 /* Requests arrive between these two calls, if the client API has a listener. */
-void wk_client_tunnel_open(struct wk_http *h);
+void wk_client_tunnel_open(struct wk_http *h, const wkim_config *cfg);
 void wk_client_tunnel_close(struct wk_http *h);
 /* Ends the responses whose clients have gone or fetch no more.  Call it once a second. */
 void wk_client_tunnel_sweep(struct wk_http_thread *t);

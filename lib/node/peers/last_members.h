@@ -1,11 +1,10 @@
 /* The members that this node's cluster had when the node last ran.  See last_members.c. */
 #ifndef WK_NODE_PEERS_LAST_MEMBERS_H
 #define WK_NODE_PEERS_LAST_MEMBERS_H
+#include "config/data_folder.h"
 #include "link/link.h"
 #include "members/members.h"
 #include "node/node.h"
-
-#define WK_LAST_MEMBERS_FILE "members.json"
 
 /* What an empty node remembers.  Only the atomics change after wk_last_members_open. */
 struct wk_last_members {

@@ -3,6 +3,7 @@
 #include <jansson.h>
 
 #include "config/config.h"
+#include "config/protect.h"
 #include "node/node.h"
 
 /* These references must not pull libcurl into a program that has no service. */
@@ -74,10 +75,6 @@ static int plain_moderate(wkim_node *n, wkim_error *err)
                        "webhook.before_send needs the HTTP client, which this program lacks: link "
                        "wkim instead of wkim-node (libwkim.a: add -u wkim_service_new), or use "
                        "wkim_node_admit");
-    if (!*wkim_config_get(n->cfg, "webhook.before_send.http_addr"))
-        return wk_fail(err, WKIM_ECONFIG,
-                       "webhook.before_send.http_addr: required when webhook.before_send.enabled "
-                       "is true");
     const int rc = wk_moderator_start(&n->moderator, n, err);
     if (rc != WKIM_OK)
         wk_plain_stop(n);
@@ -109,6 +106,11 @@ static int plain_answer_http(void *user, wkim_slice request, struct wk_relayed *
 
 int wk_plain_start(wkim_node *n, wkim_error *err)
 {
+    /* A program that sets its keys itself has passed no wkim_config_check, even with a service. */
+    const char *mistake = n->world ? NULL : wk_protection_moderation_mistake(n->cfg);
+
+    if (mistake)
+        return wk_fail(err, WKIM_ECONFIG, "webhook.before_send.http_addr: %s", mistake);
     if (n->in_service || n->started || atomic_load(&n->stopping))
         return WKIM_OK;
     const int rc = plain_moderate(n, err);

@@ -242,7 +242,7 @@ def plan_backups(plan: Plan, config: Config, begins: bool) -> None:
     if plan.state.restore:
         plan.state.restore.setdefault("newest", names[-1:])
     needs_backup = not names or plan.state.restore.get("newest") == names[-1:]
-    if names and not plan.state.restore and not plan.state.nodes and not checks.has_entries(config.data_dir):
+    if names and not plan.state.restore and not plan.state.nodes and not checks.has_data(config.data_dir):
         raise Failure(f"{config.data_dir} has no data, and the node would serve an empty history. Mount its disk, or "
                       f"run `wkim-setup restore {volume}`")
 

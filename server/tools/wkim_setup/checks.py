@@ -12,6 +12,8 @@ from . import system
 from .system import Failure
 
 LISTENING = "0A"
+# With storage.requireDataDir, this file lets a node begin in an empty data folder.
+NEW_MARK = "NEW"
 
 
 def machine() -> None:
@@ -77,6 +79,10 @@ def is_mounted(folder: Path) -> None:
 def on_one_disk(one: Path, other: Path) -> bool:
     devices = {next(path for path in (start, *start.parents) if path.exists()).stat().st_dev for start in (one, other)}
     return len(devices) == 1
+
+
+def has_data(data_dir: Path) -> bool:
+    return data_dir.is_dir() and any(entry.name != NEW_MARK for entry in data_dir.iterdir())
 
 
 def has_entries(folder: Path) -> bool:

@@ -129,7 +129,7 @@ def plan_grow(plan: Plan, args: argparse.Namespace) -> None:
     if not plan.owns(layout.config):
         raise Failure("run `grow` on a machine that wkim-setup has set up")
     present = Config(layout, layout.config.read_bytes())
-    if not checks.has_entries(present.data_dir):
+    if not checks.has_data(present.data_dir):
         raise Failure(f"{present.data_dir} has no data. Finish the set-up or the restore first")
     certificates.authority_key(layout)
     set_nodes(plan, args.addresses or list(state.nodes), present)

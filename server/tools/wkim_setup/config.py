@@ -29,6 +29,8 @@ def wanted_keys(layout: Layout, state: State) -> dict[str, Any]:
         "wsAddr": f"ws://{host}:{WEBSOCKET_PORT}",
         "httpAddr": f"{host}:{API_PORT}" if state.backends else LOCAL_API,
         "clientApi.addr": f"{host}:{CLIENT_API_PORT}",
+        "clientApi.onSockets": "true",
+        "storage.requireDataDir": "true",
         "manager.addr": f"{host}:{MANAGER_PORT}",
         "proxyProtocol.trusted": state.hosts,
         "cluster.nodeId": state.nodes.get(host, 1),
@@ -166,5 +168,8 @@ class Config:
 def from_init(layout: Layout, keys: dict[str, Any]) -> Config:
     with tempfile.TemporaryDirectory(prefix="wkim-setup-") as folder:
         options = [word for key, value in keys.items() for word in ("--set", f"{key}={','.join(items(value))}")]
-        system.run(layout.server, "init", "--out", folder, *options)
-        return Config(layout, Path(folder, "wk.yaml").read_bytes())
+        # Planning changes nothing, so init must not create the data folder.
+        system.run(layout.server, "init", "--out", folder, *options, "--set", "storage.requireDataDir=false")
+        result = Config(layout, Path(folder, "wk.yaml").read_bytes())
+    result.set("storage.requireDataDir", "true")
+    return result

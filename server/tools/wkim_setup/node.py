@@ -65,7 +65,7 @@ def new_config(plan: Plan, wanted: dict[str, Any]) -> Config:
         result = config.from_init(layout, wanted)
         if not plan.owns(layout.app_key):
             plan.file(layout.app_key, app_key.file(app_key.generate()))
-    if checks.has_entries(result.data_dir):
+    if checks.has_data(result.data_dir):
         raise Failure(f"{result.data_dir} has data of a server whose configuration wkim-setup does not have. If you "
                       f"do not need it, stop that server and move {result.root_dir} aside")
     if system.is_running(SERVICE):
@@ -182,9 +182,14 @@ def plan_node(plan: Plan) -> Config:
     disk = f"[Unit]\n# Without its disk, a single node would serve an empty history.\nRequiresMountsFor={result.data_dir}\n"
     plan.file(LOCAL_UNITS / f"{SERVICE}.d/wkim-setup.conf", File(disk.encode(), 0o644))
 
+    begins_empty = not plan.owns(layout.config) and layout.config not in plan.brought.files
+
     def make_folders() -> None:
         make_folder(ROOT_DIR.parent)
         make_folder(result.root_dir)
+        if begins_empty:
+            make_folder(result.data_dir)
+            (result.data_dir / checks.NEW_MARK).touch()
 
     if not plan.owns(layout.config) or not result.root_dir.exists():
         plan.add(Phase.PREPARE, f"make {result.root_dir} for the data and the logs", make_folders)

@@ -109,6 +109,7 @@ def plan_data(plan: Plan, config: Config, volume: Path, backup: Path) -> None:
     rehearsal = ["--rehearsal"] if state.rehearsal else []
 
     def close_gate() -> None:
+        (data / checks.NEW_MARK).unlink(missing_ok=True)
         gate = f"[Unit]\n# `wkim-setup restore` removes this file when it has ended.\nAssertDirectoryNotEmpty={data}\n"
         system.write(node.RESTORE_GATE, gate.encode(), 0o644)
         system.run("systemctl", "daemon-reload")
@@ -165,7 +166,7 @@ def plan_rehearsal(plan: Plan, volume: Path, source: Path) -> None:
 
 def refuse_data(plan: Plan) -> None:
     config = Config(plan.layout, plan.layout.config.read_bytes())
-    if checks.has_entries(config.data_dir) or system.is_running(node.SERVICE):
+    if checks.has_data(config.data_dir) or system.is_running(node.SERVICE):
         raise Failure("this machine has a server with data, so nothing is restored. To give that data up, run "
                       f"`systemctl stop wkim`, and move {config.root_dir} aside")
 

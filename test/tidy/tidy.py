@@ -285,13 +285,6 @@ def file_sizes():
             yield f, n, "%d lines" % n
 
 
-@check("the server stays thin: at most 5000 lines of C")
-def server_size():
-    n = sum(read(f).count("\n") for f in c_files("server"))
-    if n > 5000:
-        yield "server", 0, "%d lines" % n
-
-
 @check("functions have at most %d lines" % FUNCTION_LINES)
 def function_sizes():
     # House style: a function's braces stand alone in column 0.

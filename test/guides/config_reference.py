@@ -70,7 +70,7 @@ An unknown key gets only a warning, so that an earlier release starts with the f
 | A switch for moderation, access, tokens, TLS or retention has no value, or such a limit has none and is off by default. Any other key without a value has its default | `startChats:` |
 
 A `WK_` variable stops the start if it is misspelt, such as `WK_TOKEN_AUTH_ON`, or if its section would stop a key. A back-end may have its own variables for a secret that is set,
-such as `WKIM_MANAGER_TOKEN`. On the command line, every unknown key is an error.
+such as `WKIM_MANAGER_TOKEN`. The variables of WuKongIM 3 only warn without its dialect. On the command line, every unknown key is an error.
 """
 COMPATIBILITY = """\
 The key `compat` selects [WuKongIM's dialects](../operations/migration.md#dialects). A new app needs it only for

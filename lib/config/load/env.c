@@ -81,10 +81,12 @@ static bool env_is_unset(const wkim_config *cfg, int i)
     return e->source == WKIM_SOURCE_DEFAULT || !e->text || !*e->text;
 }
 
-/* A back-end that shares the environment may have its own names for the secrets. */
+/* A back-end that shares the environment may have its own names for the secrets.  A variable of
+ * WuKongIM 3 is spelt correctly for that program, and has a warning of its own. */
 static bool env_typo_stops(const wkim_config *cfg, const char *entry, int i)
 {
-    return strncmp(entry, "WK_", 3) == 0 && !(wk_config_keys[i].flags & WK_CONFIG_INERT) &&
+    return strncmp(entry, "WK_", 3) == 0 && !wk_config_env_is_v3(entry) &&
+           !(wk_config_keys[i].flags & WK_CONFIG_INERT) &&
            (wk_config_keys[i].kind != WK_CONFIG_SECRET || env_is_unset(cfg, i));
 }
 

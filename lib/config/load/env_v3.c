@@ -141,6 +141,17 @@ static void v3_apply(const struct variable *v, const struct row *row, const char
            wk_format("%s%s%s", row->prefix ? row->prefix : "", value, row->unit ? row->unit : ""));
 }
 
+bool wk_config_env_is_v3(const char *entry)
+{
+    const char *name = entry + strlen("WK_");
+    const size_t n = strcspn(name, "=");
+
+    for (const struct row *row = rows; row < rows + sizeof(rows) / sizeof(rows[0]); row++)
+        if (strlen(row->name) == n && strncmp(name, row->name, n) == 0)
+            return true;
+    return false;
+}
+
 bool wk_config_env_v3(wkim_config *cfg, const char *entry, struct wk_problems *p)
 {
     const int n = (int)strcspn(entry, "=");

@@ -13,5 +13,7 @@ void wk_config_file(wkim_config *cfg, const char *path, int ignore_missing, stru
 void wk_config_env(wkim_config *cfg, char *const *environment, struct wk_problems *p);
 /* env_v3.c: applies NAME=value or warns of it.  False: it still counts as unknown. */
 bool wk_config_env_v3(wkim_config *cfg, const char *entry, struct wk_problems *p);
+/* Whether WK_NAME=value is a variable of WuKongIM 3 that has a counterpart here. */
+bool wk_config_env_is_v3(const char *entry);
 
 #endif

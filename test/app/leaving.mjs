@@ -1,6 +1,7 @@
 // What a sign-out removes and a reload keeps, in Chromium; part of photos.mjs, whose page it uses.
 import assert from 'node:assert/strict';
 import { createECDH, randomBytes } from 'node:crypto';
+import { PUSH_SERVICE, newKey, subscriptionOf } from '../browser/push_service.mjs';
 import { eventually } from '../sdk/suite.mjs';
 
 const subscription = { endpoint: 'https://push.example.com/1',
@@ -45,6 +46,35 @@ export async function leaving(page, check, load, server) {
     await page.evaluate(subscribe, subscription.endpoint);
     assert.deepEqual([await signOut(), await page.evaluate(() => window.unsubscribed)], [[], true]);
     await page.unrouteAll();
+  });
+  await check('each sign-in reconciles the push subscription, its key and the registration', async () => {
+    const endpoints = async () => (await server.post('/push/devices', { uid: 'ann' })).devices.map(({ endpoint }) => endpoint);
+    const agree = (key) => eventually('the node has the subscription', async () => {
+      const own = await subscriptionOf(page);
+      return own.key === key && `${await endpoints()}` === (own.endpoint ?? '');
+    });
+    const reloadAfter = (change) => page.evaluate(change).then(() => load());
+    const [first, second] = [newKey(), newKey()];
+    const script = await page.addInitScript(PUSH_SERVICE);
+    await load();
+    await page.evaluate(async (key) => { // The app subscribes by itself.
+      await navigator.serviceWorker.register('/worker.js');
+      const worker = await navigator.serviceWorker.ready;
+      await window.chat.registerPush('library', await worker.pushManager.subscribe({ applicationServerKey: key }));
+    }, first);
+    await reloadAfter(() => delete sessionStorage.subscription);
+    await agree(first);
+    await load();
+    await page.evaluate((key) => window.chat.registerPush('library', key), second);
+    await agree(second);
+    await reloadAfter(() => Object.assign(sessionStorage, { permission: 'default' }).removeItem('subscription'));
+    await agree(undefined);
+    assert.equal(await page.evaluate(() => sessionStorage.hasAsked), undefined);
+    await reloadAfter(() => delete sessionStorage.permission);
+    await agree(second);
+    await load();
+    assert.deepEqual([await signOut(), await devices()], [[], []]);
+    await script.dispose();
   });
   await check('a text that the cache has not saved yet survives a reload without the option store', async () => {
     await server.group('reloaded', ['ann', 'ben']);

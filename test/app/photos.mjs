@@ -26,6 +26,7 @@ const PAGE = `<!doctype html><meta charset="utf-8"><style>img { display: block; 
 const proxy = { requests: [], held: new Set(), holds: false, era: 0, aheadS: 0, mostBytes: Infinity };
 const site = http.createServer(async (request, response) => {
   const { method, headers } = request;
+  if (request.url === '/worker.js') return response.writeHead(200, { 'Content-Type': 'text/javascript' }).end();
   if (!request.url.startsWith('/im/')) return response.end(request.url === '/app.js' ? script : PAGE);
   const [url, era = proxy.era] = request.url.slice(3).split('&era=');
   proxy.requests.push(`${method} ${url.split('?')[0]}`);

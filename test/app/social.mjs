@@ -38,12 +38,15 @@ export async function social(run, server) {
     same([stored.slice(0, 6), stored.includes(POSITIONS[1]), Buffer.from(bytes).includes(POSITIONS[1])], ['GIF89a', false, true]);
     await assert.rejects(ida.chat.setProfile({ avatar: 'https://example.com/a.png' }), { status: 400 });
   });
-  await check("a sign-out removes a phone's push registration, and no other device's", async () => {
+  await check("a phone's push registration outlasts a new token, and a sign-out removes it and no other device's", async () => {
     const phone = await new App(run, server).install(`kim-${run.name}`).synced();
-    await server.post('/push/register', { uid: phone.uid, device_id: 'other', device_flag: 1, provider: 'fcm', token: `other-${run.name}` });
+    const devices = async () => (await server.post('/push/devices', { uid: phone.uid })).devices.map((device) => device.device_id);
     await phone.chat.api.post('/push/register', { device_id: 'phone', provider: 'fcm', token: `phone-${run.name}` });
+    await server.post('/user/token', { uid: phone.uid, token: 'replaced', device_flag: 1 });
+    await eventually('it is registered again', async () => await phone.chat.api.get('/route') && phone.tokens > 1 && (await devices()).length);
+    await server.post('/push/register', { uid: phone.uid, device_id: 'other', device_flag: 1, provider: 'fcm', token: `other-${run.name}` });
     await phone.chat.signOut();
-    same((await server.post('/push/devices', { uid: phone.uid })).devices.map((device) => device.device_id), ['other']);
+    same(await devices(), ['other']);
   });
   await check('typing stays out of the queue, the listeners and the preview', async () => {
     const [typists, own] = [[], []];

@@ -1,7 +1,6 @@
 // The sign-in and the connection of <wkim-chat> and <wkim-unread> across tabs. ONLY=word runs the tests with that word in their name.
 // Playwright keeps every tab visible and none for the Back button, so these tests raise the browser's events for those themselves.
 import assert from 'node:assert/strict';
-import { createECDH, randomBytes } from 'node:crypto';
 import { readFile } from 'node:fs/promises';
 import http from 'node:http';
 import { createRequire } from 'node:module';
@@ -12,6 +11,7 @@ import { summary, test } from '../sdk/suite.mjs';
 import { notIn, runCases, withBrowser } from './browser.mjs';
 import { eventually, say } from './chatdemo.mjs';
 import { Host } from './host.mjs';
+import { PUSH_SERVICE, newKey, subscriptionOf } from './push_service.mjs';
 import { attach, badge, chatIn, heard, remaining, row, set, shows, showsNow, visit } from './visit.mjs';
 
 const TABS = Number(process.env.TABS ?? 11); // One more than a user's connections. make perf-element has twenty.
@@ -22,6 +22,7 @@ const pusher = http.createServer(async (request, response) => {
   response.end();
 }).listen(pushPort, '127.0.0.1');
 const host = await Host.start({ push: { httpAddr: `http://127.0.0.1:${pushPort}` } });
+host.files.set('/worker.js', ['text/javascript', '']).set('/push.js', ['text/javascript', PUSH_SERVICE]);
 const scene = { host };
 
 const CHAT = '<wkim-chat token-url="/chat-token" user="seller"></wkim-chat>';
@@ -156,16 +157,6 @@ async function asksAgain(cause, uid) {
     await says(page, 'Sign in to use the chat.');
     await eventually(async () => [await host.connections(uid), await host.connections(`${uid}2`)], [0, 0]);
   }).finally(() => { host.tokenStatus = undefined; });
-}
-
-// It runs in the app's page. Chromium has no push service here.
-function pretendPushService(subscription) {
-  const one = { endpoint: subscription.endpoint, toJSON: () => subscription, unsubscribe: async () => delete localStorage.subscribed };
-  PushManager.prototype.subscribe = async () => {
-    localStorage.subscribed = 1;
-    return one;
-  };
-  PushManager.prototype.getSubscription = async () => (localStorage.subscribed ? one : null);
 }
 
 const tests = {
@@ -473,13 +464,10 @@ const tests = {
   },
 
   async 'push reaches a hidden tab, and ends with the sign-in'() {
-    const keys = { p256dh: createECDH('prime256v1').generateKeys('base64url'), auth: randomBytes(16).toString('base64url') };
-    const subscription = { endpoint: 'https://push.example.com/paul', keys };
+    const key = newKey();
     const devices = async () => (await host.node.post('/push/devices', { uid: 'paul' })).devices.map(({ provider }) => provider);
-    host.files.set('/worker.js', ['text/javascript', '']);
-    host.files.set('/push.js', ['text/javascript', `(${pretendPushService})(${JSON.stringify(subscription)})`]);
     await tabs('paul', host.other, [`<script src="/push.js"></script>${BADGE}${CHAT}`], async (page) => {
-      const register = () => page.$eval('wkim-chat', (chat) => chat.registerPush('BKey'));
+      const register = () => page.$eval('wkim-chat', (chat, given) => chat.registerPush(given), key);
       await assert.rejects(register(), /Register a service worker/);
       await visit(scene, plainPage(host.other, ''), (other) => other.evaluate(() => navigator.serviceWorker.register('/worker.js').then(() => {})));
       for (let i = 0; i < 2; i++) await register();
@@ -498,7 +486,33 @@ const tests = {
       await register();
       await login(page, '');
       await page.reload();
-      await eventually(() => page.evaluate(() => Object.keys(localStorage).filter((key) => /subscribed|wkim-push/.test(key))), []);
+      await eventually(() => page.evaluate(() => Object.keys({ ...localStorage, ...sessionStorage }).filter((name) => /subscription|wkim-push/.test(name))), []);
+    });
+  },
+
+  async 'push outlasts a new token, the end of the subscription and a new key'() {
+    const endpoints = async () => (await host.node.post('/push/devices', { uid: 'pia' })).devices.map(({ endpoint }) => endpoint);
+    await visit(scene, plainPage(host.other, ''), (other) => other.evaluate(() => navigator.serviceWorker.register('/worker.js').then(() => {})));
+    await visit(scene, host.page(host.other, `<script src="/push.js"></script>${BADGE.replace('/chat-token', '/registered/pia')}`), async (page) => {
+      const register = (key) => page.$eval('wkim-unread', (badge, given) => badge.registerPush(given), key);
+      const agree = (key) => eventually(async () => {
+        const [own, registered] = [await subscriptionOf(page), await endpoints()];
+        return [own.key, registered.length, registered[0] === own.endpoint];
+      }, [key, 1, true]);
+      const [first, second] = [newKey(), newKey()];
+      await register(first);
+      for (const change of [() => {}, () => delete sessionStorage.subscription]) {
+        await page.evaluate(change);
+        await page.reload();
+        await page.waitForSelector('wkim-unread[count]', { state: 'attached' }); // The new token has ended the registration.
+        await agree(first);
+      }
+      await assert.rejects(register('typo'), /malformed/);
+      await agree(first);
+      await register(second);
+      await agree(second);
+      await page.$eval('wkim-unread', (badge) => badge.signOut());
+      assert.deepEqual(await endpoints(), []);
     });
   },
 };

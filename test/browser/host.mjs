@@ -78,7 +78,7 @@ export class Host {
 
   /** A token that the node stores, and that ends the user's earlier token and its connections. /registered/UID gives one. */
   async register(uid) {
-    const token = randomUUID();
+    const token = `v1.${randomUUID()}.x`; // It looks like a JWT.
     await this.node.post('/user/token', { uid, token, device_flag: 1, device_level: 1 });
     return { uid, token };
   }

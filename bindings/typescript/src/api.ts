@@ -107,12 +107,20 @@ export function renewToken(api: ClientApi): void {
   renewalOf.get(api)?.().catch(() => undefined);
 }
 
+const signInOf = new WeakMap<ClientApi, () => void>();
+
+/** The listener is called when the server has accepted another token than the last one. */
+export function followSignIns(api: ClientApi, listener: () => void): void {
+  signInOf.set(api, listener);
+}
+
 export class ClientApi {
   /** X-WK-Content-Epoch of the latest response that had one. */
   epoch = '0';
   readonly deviceFlag: number;
   private readonly requests: Requests;
   private current?: Promise<string>;
+  private accepted?: string;
   private readonly tokenPatience = new Patience();
   /** Gets the first token that any call of the function gives. A call that was given up may be waiting for the user. */
   private wanted?: WantedToken;
@@ -209,6 +217,8 @@ export class ClientApi {
     }
     if (data === undefined) throw new ApiError(0, 'network', `the response of ${url}${path} is not JSON`);
     this.epoch = response.header('X-WK-Content-Epoch') ?? this.epoch;
+    if (token !== this.accepted) signInOf.get(this)?.();
+    this.accepted = token;
     return data;
   }
 }

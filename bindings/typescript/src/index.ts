@@ -34,6 +34,7 @@ import { recallFrom } from './spam.js';
 import { checkSpelling } from './spelling.js';
 import { RoomStatuses } from './status.js';
 import { type DeviceStorage, checkStorage, scopeOf } from './storage.js';
+import { describe, subscribe } from './subscription.js';
 import { Sync } from './sync.js';
 import { type ThreadMessage, keepRoot, replySetting } from './threads.js';
 import { BYTES_MAX, Timeline, type TimelineOptions, checkInteger } from './timeline.js';
@@ -427,10 +428,13 @@ class Chat {
     return this.media.show(element, message, options);
   }
 
-  /** Registers a browser's Web Push subscription, until `signOut`. */
-  async registerPush(deviceId: string, subscription: PushSubscription): Promise<void> {
-    const { endpoint, keys } = subscription.toJSON();
-    await this.api.post('/push/register', { device_id: deviceId, provider: 'web', endpoint, ...keys });
+  /**
+   * Subscribes this browser to Web Push with the key that `wkim-push --web-key` prints, or takes a subscription of the app. Each sign-in
+   * renews the registration, until `signOut` or `unregisterPush`. `worker` is needed if its scope does not include the page.
+   */
+  async registerPush(deviceId: string, publicKey: string | PushSubscription, worker?: ServiceWorkerRegistration): Promise<void> {
+    const isSubscription = typeof publicKey === 'object' && publicKey;
+    await this.push.registerWeb(deviceId, isSubscription ? describe(publicKey, worker?.scope) : await subscribe(publicKey, worker));
   }
 
   async unregisterPush(deviceId: string): Promise<void> {

@@ -310,11 +310,8 @@ export class Life implements Member {
       this.#forget(former);
     }
     tell({ type: 'came', ...session, isNew }, this);
-    // The server drops a user's push registrations when the app replaces a registered token. A JWT replaces none.
-    const push = registry.read();
-    if (session && push?.uid === session.uid && session.token !== former?.token && !session.token.includes('.')) {
-      registry.post(session, 'push/register', push.body).catch(() => undefined);
-    }
+    // What fails here is tried again with the app's next answer.
+    if (session && registry.read()?.uid === uid) import('./push.js').then(({ reconcile }) => reconcile(registry, () => this.session)).catch(() => undefined);
     if (session || this.#view.mayWatch?.()) this.#move(session ? 'in' : 'watching');
     else if (state !== 'out') this.fail({ code: 'no_token', message: 'Nobody is signed in to the app.', text: 'notSignedIn' }, 'nobody');
   }

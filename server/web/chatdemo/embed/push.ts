@@ -1,28 +1,50 @@
 // Web Push. The subscription belongs to a service worker of the app, since a frame of another site may not ask for one.
 // This file is loaded when it is needed, and is built alone, so it can share no state with the others but what it is given.
+import { renew, type Subscription } from '../../../../bindings/typescript/src/subscription.js';
 import type { Session } from './messages.js';
 import type { Registration, Registry } from './traces.js';
 
-export async function subscribe(publicKey: unknown, given?: ServiceWorkerRegistration): Promise<PushSubscription> {
-  if (typeof publicKey !== 'string' || !publicKey) throw new TypeError('registerPush takes the public key that wkim-push --web-key prints.');
-  if (!window.PushManager || !navigator.serviceWorker) throw new Error('This browser has no Web Push here. The page needs https.');
-  const worker = given ?? (await navigator.serviceWorker.getRegistration() && await navigator.serviceWorker.ready);
-  if (!worker) throw new Error('Register a service worker for this page before you call registerPush.');
-  return worker.pushManager.subscribe({ userVisibleOnly: true, applicationServerKey: publicKey.trim() });
-}
+export { subscribe } from '../../../../bindings/typescript/src/subscription.js';
+
+/** The token and the endpoint of this page's last request, unless that has failed. */
+let sent: string | undefined;
 
 function note({ items, key }: Registry, one?: Registration): void {
   if (one) items[key] = JSON.stringify(one);
   else delete items[key];
 }
 
+function post(registry: Registry, session: Session, path: string, body: Registration['body']): Promise<void> {
+  sent = `${session.token} ${body.endpoint}`;
+  return registry.post(session, path, body).catch((error) => {
+    sent = undefined;
+    throw error;
+  });
+}
+
 /** The registration is noted before it is sent, because its response can be lost. */
-export function register(registry: Registry, session: Session | undefined, subscription: PushSubscription): Promise<void> {
+export function register(registry: Registry, session: Session | undefined, { address, key, scope }: Subscription): Promise<void> {
   if (!session) throw new Error('Nobody is signed in to the chat, or the app cannot be reached.');
-  const [before, { endpoint, keys }] = [registry.read(), subscription.toJSON()];
-  const body = { device_id: before?.uid === session.uid ? before.body.device_id : `web-${crypto.randomUUID()}`, provider: 'web', endpoint, ...keys };
-  note(registry, { uid: session.uid, body });
-  return registry.post(session, 'push/register', body);
+  const before = registry.read();
+  const body = { device_id: before?.uid === session.uid ? before.body.device_id : `web-${crypto.randomUUID()}`, provider: 'web', ...address };
+  note(registry, { uid: session.uid, body, key, scope });
+  return post(registry, session, 'push/register', body);
+}
+
+/**
+ * Gives the server the subscription that the browser has now. That is needed with every new token, because the server drops the registrations
+ * when the app replaces a registered token, and no token shows whether it is such a one.
+ */
+export async function reconcile(registry: Registry, current: () => Session | undefined): Promise<void> {
+  const known = registry.read();
+  if (!known) return;
+  const { device_id, endpoint } = known.body;
+  const now = await renew({ ...known, endpoint });
+  const [session, latest] = [current(), registry.read()]; // The user may have signed out or registered meanwhile.
+  if (session?.uid !== known.uid || latest?.body.device_id !== device_id || latest.body.endpoint !== endpoint) return;
+  if (sent === `${session.token} ${now?.endpoint}`) return;
+  // The note of a subscription that has ended stays, because the user may allow notifications again.
+  await (now ? register(registry, session, now) : post(registry, session, 'push/unregister', { device_id }));
 }
 
 /** Without the user's token or the server, ending the browser's subscription has the same effect. */

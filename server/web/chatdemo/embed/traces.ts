@@ -8,6 +8,9 @@ import { call } from './servant.js';
 export interface Registration {
   uid: string;
   body: { device_id: string; endpoint?: string };
+  /** The sender's public key and the scope of the service worker, with which the page can subscribe again. */
+  key?: string;
+  scope?: string;
 }
 
 export const registry = {

@@ -4,7 +4,7 @@
 # A room includes only rooms listed here for it (all of a lower layer) and its own headers.
 ROOMS := base quota crypto raft wal shard peer proto store members bundle foreign loop session cluster backup backup/job control link config \
 	im im/channel im/files im/files/calls im/owner im/records im/user im/conversation im/command im/deliver im/message im/event im/history im/holder im/feed im/update im/group im/import im/search im/push im/erasure im/people im/view im/remind im/machine \
-	hook node node/conn node/api node/api/files node/files node/health node/settings node/offline \
+	hook node node/conn node/api node/api/files node/files node/health node/jobs node/settings node/offline \
 	node/backup node/directory node/notify node/peers node/recovery node/removal node/send node/service node/support \
 	net listen sim sim/api \
 	jwt config/load outbound remote registry plugin fulltext http http/api http/auth http/client http/health http/manager http/metrics http/transfer service
@@ -140,7 +140,7 @@ USES_node/conn := base net crypto shard proto loop session cluster im im/owner n
 USES_node/api  := base quota config crypto shard proto store cluster im im/files im/erasure im/event im/feed im/update im/import im/records im/search bundle foreign backup node im/conversation im/channel
 USES_node/offline := base wal store cluster backup im im/channel im/records node
 USES_sim       := base shard wal store cluster
-USES_sim/api   := base config node sim
+USES_sim/api   := base config im node sim
 USES_jwt := base crypto im
 USES_config/load := jwt base crypto config net
 # HTTP and the outbound transports reach the node through the public API, and through

@@ -364,6 +364,8 @@ void wk_maintain_run(struct wk_cluster *c, uint64_t now_ms)
     maintain_keep(c, now_ms);
     maintain_forget(c, now_ms, release || st.scrub_below);
     maintain_look_at_syncs(c);
+    if (c->opt.on_maintain)
+        c->opt.on_maintain(c->opt.maintain_user);
     while (c->opt.driven && maintain_prepare_step(c))
         ;
 }
@@ -388,8 +390,6 @@ static void *maintain_loop(void *arg)
         pthread_mutex_unlock(&c->lock);
         if (hurry || wk_now_ms() >= run_ms) {
             wk_maintain_run(c, wk_now_ms());
-            if (c->opt.on_maintain)
-                c->opt.on_maintain(c->opt.maintain_user);
             run_ms = wk_now_ms() + WK_MAINTAIN_MS;
         }
         const uint64_t began_us = wk_now_us();

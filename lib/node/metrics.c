@@ -3,6 +3,7 @@
 #include "node/peers/clock.h"
 #include "node/files/deleter.h"
 #include "node/files/dir.h"
+#include "node/jobs/runner.h"
 #include "node/links.h"
 #include "cluster/verify.h"
 #include "node/health/ready.h"
@@ -36,6 +37,9 @@ struct wk_metrics_view {
     struct wk_peer_metrics peer;
     struct wk_control_counts control;
     struct wk_file_figures files;
+    struct {
+        uint64_t steps[WK_JOBS], failures[WK_JOBS], behind_ms[WK_JOBS];
+    } jobs;
     struct {
         uint64_t connections, full, start_ms, ready, peer_in_bytes, peer_out_bytes;
         uint64_t slots, slots_led, slots_read_only, apply_gap, leader_changes;
@@ -194,6 +198,17 @@ static const char *FOLDER(unsigned i, uint64_t value, char *room, size_t n)
     return value == UINT64_MAX ? NULL : "store=\"folder\"";
 }
 
+static const char *JOB(unsigned i, uint64_t value, char *room, size_t n)
+{
+    static const char *const names[WK_JOBS] = {
+#define WK_JOB(id, name, ...) name,
+#include "node/jobs/jobs.def"
+    };
+    (void)value;
+    snprintf(room, n, "name=\"%s\"", names[i]); /* Prometheus sets the label "job" itself. */
+    return room;
+}
+
 static const char *ERROR(unsigned i, uint64_t value, char *room, size_t n)
 {
     if (value == 0 && i != (unsigned)-WKIM_EBUSY)
@@ -343,6 +358,17 @@ static int metric_look_at_members(struct wkim_node *n, struct wk_metrics_view *v
     return WKIM_OK;
 }
 
+static void metric_look_at_jobs(const struct wkim_node *n, struct wk_metrics_view *v)
+{
+    for (enum wk_job_kind kind = 0; kind < WK_JOBS; kind++) {
+        const struct wk_job_status s = wk_job_status(n, kind);
+
+        v->jobs.steps[kind] = s.steps;
+        v->jobs.failures[kind] = s.failed_steps;
+        v->jobs.behind_ms[kind] = s.behind_ms;
+    }
+}
+
 static int metric_look(struct wkim_node *n, struct wk_metrics_view *v)
 {
     wk_node_count(n, &v->node);
@@ -354,6 +380,7 @@ static int metric_look(struct wkim_node *n, struct wk_metrics_view *v)
         metric_look_at_slots(n, v);
         metric_look_at_storage(n, v);
     }
+    metric_look_at_jobs(n, v);
     v->files = wk_file_deleter_figures(n);
     v->now.files_free = n->file_dir ? wk_file_dir_free_bytes(n->file_dir) : UINT64_MAX;
     wk_node_links_look(n, &v->peer);

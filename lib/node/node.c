@@ -31,6 +31,7 @@
 #include "node/files/deleter.h"
 #include "node/files/dir.h"
 #include "node/files/owner.h"
+#include "node/jobs/runner.h"
 #include "node/hook.h"
 #include "node/peers/level.h"
 #include "node/peers/last_members.h"
@@ -130,7 +131,8 @@ static int node_new(wkim_node **out, const wkim_config *cfg, wkim_error *err)
     if (!wk_audit_init(&n->audit, cfg) || limits_rc != WKIM_OK ||
         wk_config_clone(&n->cfg, cfg) != WKIM_OK || !n->data_dir || !n->manager_uid ||
         !n->visitor_suffix || !n->online_cmd || !n->shards || !n->per ||
-        wk_node_live_init(n, cfg) != WKIM_OK || wk_listen_new(n) != WKIM_OK) {
+        wk_node_live_init(n, cfg) != WKIM_OK || wk_listen_new(n) != WKIM_OK ||
+        wk_jobs_new(n) != WKIM_OK) {
         wkim_node_free(n);
         return wk_fail(err, WKIM_ENOMEM, "node: out of memory");
     }
@@ -446,15 +448,6 @@ static int node_make_im(struct wkim_node *n, wkim_error *err)
     return im_new(&n->im, &o) == WKIM_OK ? WKIM_OK : wk_fail(err, WKIM_ENOMEM, "im: out of memory");
 }
 
-static void node_on_maintain(void *node)
-{
-    const struct wkim_node *n = node;
-
-    wk_eraser_look(n->eraser);
-    if (n->file_deleter)
-        wk_file_deleter_poll(n->file_deleter);
-}
-
 static int node_make_cluster(struct wkim_node *n, wkim_error *err)
 {
     struct wk_cluster_options o = { .node_id = n->set.node_id,
@@ -483,7 +476,7 @@ static int node_make_cluster(struct wkim_node *n, wkim_error *err)
                                     .disk_files = !n->world,
                                     .probes = !n->world,
                                     .data_dir = n->data_dir,
-                                    .on_maintain = n->eraser ? node_on_maintain : NULL,
+                                    .on_maintain = wk_jobs_poll,
                                     .maintain_user = n,
                                     .sync = wkim_config_int(n->cfg, "storage.sync") };
     int rc = n->world ? WKIM_OK : wk_node_links_new(n, &o, err);
@@ -653,10 +646,8 @@ void wkim_node_free(wkim_node *n)
         n->remote->destroy(n->remote);
     if (n->started)
         (void)wkim_node_stop(n, 10000);
+    wk_jobs_end(n);
     wk_file_check_free(n);
-    wk_file_owner_stop(n);
-    wk_file_dir_stop(n);
-    wk_file_deleter_stop(n->file_deleter);
     for (uint32_t i = 0; n->per && n->shards && i < n->n_shards; i++)
         wk_loop_stop(n->per[i].loop); /* a start that failed half-way */
     wk_readers_stop(n->loaders);
@@ -666,9 +657,6 @@ void wkim_node_free(wkim_node *n)
         wk_cluster_free(n->cluster);
         wk_node_drain_shards(n);
     }
-    wk_eraser_free(n->eraser);
-    wk_file_deleter_free(n->file_deleter);
-    wk_file_owner_end(n);
     wk_file_dir_free(n);
     wk_file_owner_free(n);
     wk_listen_free(n);
@@ -710,6 +698,7 @@ void wkim_node_free(wkim_node *n)
     wk_free(n->per);
     wk_limits_fini(&n->limits);
     wk_audit_fini(&n->audit);
+    wk_jobs_free(n);
     pthread_mutex_destroy(&n->api_lock);
     pthread_mutex_destroy(&n->report_lock);
     pthread_rwlock_destroy(&n->tunnel.lock);
@@ -744,25 +733,23 @@ int wk_node_start_watched(wkim_node *n, const struct wk_start_watch *watch)
         rc = wk_mark_check_import(n->data_dir, err);
     if (rc == WKIM_OK)
         rc = wk_plain_start(n, err);
-    if (rc == WKIM_OK && !n->world && !n->eraser && !(n->eraser = wk_eraser_new(n)))
-        rc = wk_fail(err, WKIM_ENOMEM, "eraser: out of memory");
-    if (rc == WKIM_OK && !n->world && !n->file_deleter &&
-        !(n->file_deleter = wk_file_deleter_new(n)))
-        rc = wk_fail(err, WKIM_ENOMEM, "files: out of memory");
     if (rc == WKIM_OK && !n->world && !n->started)
         rc = wk_file_dir_new(n, err);
-    if (rc == WKIM_OK && !n->world && !n->started)
+    if (rc == WKIM_OK && !n->started)
         rc = wk_file_owner_new(n, err);
     if (rc == WKIM_OK)
         rc = node_start(n, watch, err);
-    if (rc == WKIM_OK)
-        rc = wk_file_owner_start(n, err);
+    if (rc == WKIM_OK && (wk_eraser_add(n) != WKIM_OK || wk_file_deleter_add(n) != WKIM_OK)
+        rc = wk_fail(err, WKIM_ENOMEM, "background jobs: out of memory");
     if (rc == WKIM_OK)
         rc = wk_file_check_start(n, err);
+    if (rc == WKIM_OK)
+        wk_file_owner_start(n);
     return (int)wk_error_end(rc);
 }
 
 int wk_node_start_for_import(struct wkim_node *n, wkim_error *err)
 {
+    wk_file_check_forget(n);
     return node_start(n, NULL, err);
 }

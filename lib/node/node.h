@@ -283,6 +283,8 @@ struct wk_node_world {
     void (*sleep)(void *user, uint32_t ms);
     void (*stopped)(void *user); /* where they would end */
     void (*freed)(void *user);
+    const struct wk_task_threads *threads;    /* task.h */
+    const struct wk_file_store_calls *bucket; /* files/store.h */
     void *user;
 };
 
@@ -315,10 +317,10 @@ struct wkim_node {
     struct wk_events_target log_lines; /* of wkim_node_set_log_queue */
     _Atomic uint64_t log_dropped;
     struct wk_backups *backup;     /* NULL before the start, and in a simulation */
-    struct wk_eraser *eraser;      /* likewise */
-    struct wk_file_deleter *file_deleter; /* likewise */
+    struct wk_jobs *jobs;          /* jobs/runner.h */
+    struct wk_file_deleter *_Atomic file_deleter; /* NULL before the start */
     struct wk_file_owner *file_owner; /* likewise, and unless there is a folder or bucket */
-    struct wk_file_dir *file_dir;  /* likewise, and unless files.dir is used */
+    struct wk_file_dir *file_dir;  /* likewise, in a simulation, and without files.dir */
     struct wk_file_check *_Atomic file_check; /* NULL until a node with file_dir has started */
     struct wk_audit audit;
     struct wk_scrubs scrubs;       /* under api_lock */

@@ -17,12 +17,8 @@
 #include "node/admit.h"
 #include "node/backlog.h"
 #include "node/peers/clock.h"
-#include "node/removal/eraser.h"
-#include "node/files/check.h"
-#include "node/files/deleter.h"
-#include "node/files/dir.h"
-#include "node/files/owner.h"
 #include "node/hook.h"
+#include "node/jobs/runner.h"
 #include "node/links.h"
 #include "node/settings/plain.h"
 
@@ -148,11 +144,7 @@ static void stop_leave(const struct stop *s, bool takes_calls)
     wk_cluster_announce_stop(n->cluster);
     n->stop_began_ms = s->began_ms;
     n->stop_timeout_ms = s->timeout_ms;
-    wk_eraser_stop(n->eraser);
-    wk_file_check_stop(n);
-    wk_file_owner_stop(n);
-    wk_file_dir_stop(n);
-    wk_file_deleter_stop(n->file_deleter);
+    wk_jobs_stop(n);
     wk_scrub_stop(n);
     wk_verify_stop(n->cluster);
     atomic_store(&n->closing, true);

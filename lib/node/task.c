@@ -1,27 +1,51 @@
 #include "node/task.h"
 #include "base/thread.h"
 
-int wk_task_start(struct wk_task *t, struct wkim_node *n, void *(*run)(void *), void *arg)
+int wk_task_start(struct wk_task *t, void *(*run)(void *), void *arg)
 {
-    *t = (struct wk_task){ .node = n };
+    const struct wk_node_world *world = t->node->world;
     const int rc = wkim_queue_new(&t->queue);
 
-    if (rc != WKIM_OK || wk_thread_start(&t->thread, run, arg) == 0)
+    if (rc != WKIM_OK)
         return rc;
+    if (world)
+        t->simulated = world->threads->start(world->user, run, arg);
+    if (world || wk_thread_start(&t->thread, run, arg) == 0)
+        return WKIM_OK;
     wkim_queue_free(t->queue);
     t->queue = NULL;
     return WKIM_ENOMEM;
 }
 
-void wk_task_stop(struct wk_task *t)
+void wk_task_wake(struct wk_task *t)
+{
+    if (t->simulated)
+        t->node->world->threads->wake(t->simulated);
+    else
+        wkim_queue_wake(t->queue);
+}
+
+void wk_task_join(struct wk_task *t)
 {
     if (!t->queue)
         return;
-    t->stop = true;
-    wkim_queue_wake(t->queue);
-    pthread_join(t->thread, NULL);
+    if (t->simulated)
+        t->node->world->threads->join(t->simulated);
+    else
+        pthread_join(t->thread, NULL);
     wkim_queue_free(t->queue);
     t->queue = NULL;
+    t->simulated = NULL;
+}
+
+/* NULL: the time is over, or the task was woken. */
+static wkim_reply *task_take(struct wk_task *t, int ms)
+{
+    wkim_reply *r;
+
+    if (t->simulated)
+        t->node->world->threads->wait(t->simulated, t->queue, ms);
+    return wkim_queue_next(t->queue, &r, t->simulated ? 0 : ms) == WKIM_OK ? r : NULL;
 }
 
 void wk_task_note(struct wk_task *t, int rc)
@@ -37,17 +61,22 @@ void wk_task_send(struct wk_task *t, uint16_t op, uint32_t slot, struct wk_buf *
                                 t->queue, 0));
 }
 
+wkim_reply *wk_task_next(struct wk_task *t)
+{
+    wkim_reply *r = NULL;
+
+    while (!r && t->pending && !t->stop)
+        r = task_take(t, -1);
+    t->pending -= r != NULL;
+    return r;
+}
+
 int wk_task_wait(struct wk_task *t, struct wk_buf *answer)
 {
     int rc = t->code;
 
     t->code = WKIM_OK;
-    while (t->pending && !t->stop) {
-        wkim_reply *r;
-
-        if (wkim_queue_next(t->queue, &r, -1) != WKIM_OK)
-            continue;
-        t->pending--;
+    for (wkim_reply *r; (r = wk_task_next(t));) {
         if (rc == WKIM_OK)
             rc = wkim_reply_code(r);
         if (rc == WKIM_OK && answer) {
@@ -60,11 +89,19 @@ int wk_task_wait(struct wk_task *t, struct wk_buf *answer)
     return t->stop ? WKIM_ESTOPPED : rc;
 }
 
+void wk_task_pause(struct wk_task *t, int ms)
+{
+    if (t->stop)
+        return;
+    WK_ASSERT(!t->pending);
+    wkim_reply_free(task_take(t, ms));
+}
+
 bool wk_task_sleep(struct wk_task *t, int ms)
 {
-    wkim_reply *r;
+    const uint64_t until_ms = wk_node_now_ms(t->node) + (uint64_t)ms;
 
-    if (!t->stop && wkim_queue_next(t->queue, &r, ms) == WKIM_OK)
-        wkim_reply_free(r);
+    for (uint64_t now_ms; !t->stop && (now_ms = wk_node_now_ms(t->node)) < until_ms;)
+        wk_task_pause(t, (int)(until_ms - now_ms));
     return !t->stop;
 }

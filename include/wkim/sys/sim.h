@@ -8,9 +8,11 @@
  * wkim_node_wait_ready, wkim_node_stop and wkim_node_free.  Never block on a queue: nothing comes.
  *
  * Not simulated, and refused with WKIM_EUNSUPPORTED: sockets, import, backup, and
- * wkim_node_cluster with its changes.  The members are fixed, and each has every slot.
+ * wkim_node_cluster with its changes.  The members are fixed, and each has every slot.  A
+ * bucket (files.s3) is simulated: it gets no real request, and every deletion in it succeeds.
  *
  * Threads: one thread uses a simulation and all its nodes; callbacks run on it, inside those calls.
+ * Only a line of the log may come from the thread of a background job, while yours waits for it.
  * Memory: all data stay in memory.  When the simulator itself has none, the process aborts.
  * Errors: WKIM_EINVAL for an argument out of range; wkim_last_error says which. */
 #ifndef WKIM_SYS_SIM_H

@@ -11,7 +11,6 @@
 #include "http/manager/respond.h"
 #include "node/backup/backup_gather.h"
 #include "node/files/check.h"
-#include "node/files/deleter.h"
 #include "node/files/dir.h"
 #include "node/recovery/given_up.h"
 #include "node/node.h"
@@ -495,15 +494,6 @@ static void checks_lost_files(const wkim_node *n, long long id, json_t *list)
                        id, (long long)lost.files, lost.example);
 }
 
-static void checks_file_deletion(const wkim_node *n, long long id, json_t *list)
-{
-    const struct wk_file_figures f = wk_file_deleter_figures(n);
-
-    if (*f.backlog)
-        wk_problem_add(list, WK_PROBLEM_ATTACHMENTS_BACKLOG, id, (long long)f.deleting,
-                       "attachments wait for their deletion on node %lld: %s", id, f.backlog);
-}
-
 static void checks_sleeping_limits(const wkim_node *n, long long id, json_t *list)
 {
     struct im_counters counters = { 0 };
@@ -560,7 +550,7 @@ void wk_check_node(struct wk_monitor *m, const struct wk_status *s, const json_t
     wk_check_public_address(m->public_address, s, list);
     checks_settings(m->http->node, s, list);
     checks_secrets(m->http->node, s->node, list);
-    checks_file_deletion(m->http->node, s->node, list);
+    wk_check_jobs(m->http->node, s->node, list);
     wk_check_file_owner(m->http->node, s->node, list);
     checks_sleeping_limits(m->http->node, s->node, list);
     wk_check_sign_in(m->http->node, s->node, list);

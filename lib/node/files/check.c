@@ -1,5 +1,5 @@
 /* Attachments are not replicated, so nothing notices by itself that one has gone or changed.  This
- * thread looks for both.  The records of the node's replicas name the files that must be there, and
+ * job looks for both.  The records of the node's replicas name the files that must be there, and
  * the digest in each label shows damage, also of avatars and other files without a record.
  *
  * What it finds goes into the folder's list of lost files (backup/lost.h).  Every node reviews that
@@ -9,7 +9,10 @@
  *     slot's leader decides the latter, because another replica may lag.
  *   - Nothing is listed while the folder as a whole is in trouble, which the verdict says anyway.
  *   - A copy of the cluster has other records, so only the folder's owner lists a loss there.
- *   - The thread changes no attachment, and deletes none. */
+ *   - The job changes no attachment, and deletes none.
+ *
+ * A pass goes in steps, and keeps to a rate.  A start makes none, unless the node has not looked
+ * for its files since its cluster took the folder. */
 #include "node/files/check.h"
 
 #include <errno.h>
@@ -26,25 +29,46 @@
 #include "node/files/dir.h"
 #include "node/files/owner.h"
 #include "node/backup/restore.h"
-#include "node/task.h"
+#include "node/jobs/runner.h"
 
-#define ROUND_MARK "FILES_ROUND" /* It counts the shares that this node has read. */
+#define ROUND_MARK "FILES_ROUND"   /* It counts the shares that this node has read. */
+#define LISTED_MARK "FILES_LISTED" /* It has the id of the cluster that has listed its losses. */
 #define REVIEW_MS 1000
-#define REVIEW_REST 20 /* After a review, the thread rests at least so many times as long. */
+#define REVIEW_REST 20 /* After a review, the next one waits at least so many times as long. */
 #define PENDING_MAX 4096
 #define RECORDS_BATCH 512
+#define RECORDS_PER_S 20000
+#define FILE_COST_BYTES                                                                            \
+    4096 /* A file counts so much against storage.verifyRate, beside its bytes. */
 /* A file may have been replaced so long before its entry, while the old one was being read. */
 #define READING_S 60
 #define SAME_PASS_MS 60000
 #define NOT_LISTED UINT64_MAX
 
+/* Where the running pass is. */
+struct progress {
+    bool has_records; /* Records are left, from `after` in `slot` on. */
+    uint32_t slot;
+    char after[IM_FILE_ID_BYTES + 1];
+    bool has_owned; /* The cluster has owned the folder ever since the first record. */
+    uint64_t epoch;
+    bool has_bytes, is_share;
+    struct wk_share share;
+    struct wk_files_source folder;
+    uint64_t read_bytes; /* in this step */
+};
+
 struct wk_file_check {
     wkim_node *node;
     const char *root;
-    struct wk_task task;
-    /* As the folder's owner, the thread has looked for all carried files of this restore. */
+    /* As the folder's owner, the node has looked for all carried files of this restore. */
     _Atomic uint64_t listed_epoch;
-    /* These belong to the thread. */
+    _Atomic bool is_list_wanted; /* A restore of lost files waits for that. */
+    /* These belong to the step. */
+    struct progress at;
+    uint64_t listed_id; /* as in LISTED_MARK */
+    bool has_begun;     /* It has decided whether the start needs a pass. */
+    enum wk_file_pass failed;
     uint64_t review_at_ms;
     uint64_t epoch; /* It has seen this restore. */
     struct wk_file_losses counted;
@@ -64,9 +88,14 @@ static bool check_can_see(enum wk_file_trouble trouble)
     return trouble == WK_FILES_WELL || trouble == WK_FILES_FULL || trouble == WK_FILES_FAILING;
 }
 
+static bool check_stops(const struct wk_file_check *c)
+{
+    return atomic_load(&c->node->closing);
+}
+
 static bool check_may_judge(struct wk_file_check *c)
 {
-    return !c->task.stop && wk_file_ownership(c->node).state != WK_CLAIM_ELSEWHERE &&
+    return !check_stops(c) && wk_file_ownership(c->node).state != WK_CLAIM_ELSEWHERE &&
            check_can_see(wk_file_dir_state(c->node->file_dir).trouble);
 }
 
@@ -149,6 +178,17 @@ static void check_remember(struct wk_file_check *c, const struct wk_listed_file 
     if (c->pending.n < PENDING_MAX * sizeof(*f))
         wk_buf_bytes(&c->pending, f, sizeof(*f));
     pthread_mutex_unlock(&c->lock);
+}
+
+static bool check_keeps_a_loss(struct wk_file_check *c)
+{
+    bool found = false;
+
+    pthread_mutex_lock(&c->lock);
+    for (size_t i = 0; !found && i < c->pending.n / sizeof(struct wk_listed_file); i++)
+        found = ((const struct wk_listed_file *)c->pending.p)[i].list == WK_FILES_LOST;
+    pthread_mutex_unlock(&c->lock);
+    return found;
 }
 
 void wk_file_check_await(wkim_node *n, wkim_slice id, uint32_t slot, uint64_t bytes)
@@ -245,7 +285,7 @@ static bool check_review_lost(void *user, const struct wk_listed_file *f)
     else if (check_drop(c, f) &&
              !f->bytes) /* If it has gone, its record tells whether it is lost. */
         wk_file_check_ask(c->node, WK_FILE_PASS_RECORDS);
-    return !c->task.stop;
+    return !check_stops(c);
 }
 
 static bool check_review_awaited(void *user, const struct wk_listed_file *f)
@@ -255,7 +295,7 @@ static bool check_review_awaited(void *user, const struct wk_listed_file *f)
 
     if (check_size(c, f->id, &bytes) == 0 || check_has_left(c, f, IM_FILE_UPLOADED, IM_FILE_ENDED))
         check_drop(c, f);
-    return !c->task.stop;
+    return !check_stops(c);
 }
 
 /* An upload places its file and then drops the entry, while this puts the entry and then looks for
@@ -284,7 +324,7 @@ static void check_store_pending(struct wk_file_check *c)
 
 static void check_review(struct wk_file_check *c)
 {
-    const uint64_t began_ms = wk_now_ms();
+    const uint64_t began_ms = wk_node_now_ms(c->node);
 
     c->counted = (struct wk_file_losses){};
     check_store_pending(c);
@@ -294,7 +334,9 @@ static void check_review(struct wk_file_check *c)
     if (!error || c->counted.files)
         c->losses = c->counted;
     pthread_mutex_unlock(&c->lock);
-    c->review_at_ms = wk_now_ms() + REVIEW_REST * (wk_now_ms() - began_ms);
+    const uint64_t now_ms = wk_node_now_ms(c->node);
+
+    c->review_at_ms = now_ms + REVIEW_MS / 2 + REVIEW_REST * (now_ms - began_ms);
 }
 
 /* ---- the files that messages carry ----------------------------------------------------------- */
@@ -335,39 +377,70 @@ static void check_carried(struct wk_file_check *c, const struct wk_listed_file *
         check_note_lost(c, f);
 }
 
-/* It reads in batches, so that the store is not held while the disk is slow.  Damage in the store
- * is for its own verification to report. */
-static void check_records(struct wk_file_check *c)
+static void check_begin_records(struct wk_file_check *c)
 {
+    c->at.has_records = true;
+    c->at.slot = 0;
+    c->at.after[0] = '\0';
+    c->at.has_owned = check_owns(c);
+    c->at.epoch = im_restored_epoch(c->node->im);
+}
+
+/* Losses that are only in memory have to be found again after a restart. */
+static void check_end_records(struct wk_file_check *c)
+{
+    const bool is_whole = c->at.has_owned && check_owns(c) && check_may_judge(c);
+    const uint64_t id = is_whole && !check_keeps_a_loss(c) ? wk_file_ownership(c->node).id : 0;
+
+    c->at.has_records = false;
+    if (id != c->listed_id)
+        (void)wk_mark_write(c->node->data_dir, LISTED_MARK, &id, &(wkim_error){});
+    c->listed_id = id;
+    if (is_whole)
+        c->listed_epoch = c->at.epoch;
+}
+
+/* It reads a batch, so that the store is not held while the disk is slow.  Damage in the store is
+ * for its own verification to report. */
+static int check_records(struct wk_file_check *c, struct wk_job_outcome *outcome)
+{
+    struct progress *at = &c->at;
+    const uint32_t slots = wk_cluster_slot_count(c->node->cluster);
     struct batch *b = wk_calloc(1, sizeof(*b));
-    const uint64_t epoch = im_restored_epoch(c->node->im);
-    const bool has_owned = check_owns(c);
 
-    for (; b && b->slot < wk_cluster_slot_count(c->node->cluster); b->slot++) {
-        char after[IM_FILE_ID_BYTES + 1] = "";
-
-        do {
-            b->n = 0;
-            (void)wk_row_scan(c->node->store, b->slot, IM_TABLE_FILE, WK_LIT(""),
-                              wk_slice(after, *after ? sizeof(after) : 0), check_take_record, b);
-            for (size_t i = 0; i < b->n && !c->task.stop; i++)
-                check_carried(c, &b->files[i]);
-            memcpy(after, b->files[RECORDS_BATCH - 1].id, sizeof(after));
-        } while (b->n == RECORDS_BATCH && check_may_judge(c));
+    if (!b)
+        return WKIM_ENOMEM;
+    at->has_owned &= check_owns(c);
+    while (at->slot < slots && b->n < RECORDS_BATCH) {
+        b->slot = at->slot;
+        (void)wk_row_scan(c->node->store, at->slot, IM_TABLE_FILE, WK_LIT(""),
+                          wk_slice(at->after, *at->after ? sizeof(at->after) : 0),
+                          check_take_record, b);
+        /* The last id is empty unless the batch is full. */
+        memcpy(at->after, b->files[RECORDS_BATCH - 1].id, sizeof(at->after));
+        at->slot += b->n < RECORDS_BATCH;
     }
-    if (b && has_owned && check_owns(c) && check_may_judge(c))
-        c->listed_epoch = epoch;
+    for (size_t i = 0; i < b->n && !check_stops(c); i++)
+        check_carried(c, &b->files[i]);
+    outcome->used = b->n;
+    outcome->rate = RECORDS_PER_S;
     wk_free(b);
+    if (at->slot == slots)
+        check_end_records(c);
+    return WKIM_OK;
 }
 
 /* Memory holds only some of the losses, so a cluster that has become the owner looks again. */
 static bool check_must_list(struct wk_file_check *c)
 {
-    const bool owns = check_owns(c);
-
-    if (!owns)
+    if (!check_owns(c)) {
         c->listed_epoch = NOT_LISTED;
-    return owns && !check_has_listed(c);
+        return false;
+    }
+    const bool is_listing = c->at.has_records && c->at.has_owned;
+    const bool is_needed = c->is_list_wanted || c->listed_id != wk_file_ownership(c->node).id;
+
+    return is_needed && !is_listing && !check_has_listed(c);
 }
 
 /* ---- the bytes ------------------------------------------------------------------------------- */
@@ -412,51 +485,39 @@ uint64_t wk_file_check_one(wkim_node *n, const char *id, struct wk_share *share)
     return digest.bytes;
 }
 
-struct walk {
-    struct wk_file_check *check;
-    struct wk_share *share;
-    uint64_t began_ms, bytes;
-};
-
-/* It keeps to storage.verifyRate.  That can take days, so the review goes on meanwhile. */
 static uint64_t check_visit(void *user, const char *id)
 {
-    struct walk *w = user;
-    struct wk_file_check *c = w->check;
-    const uint64_t rate = (uint64_t)wkim_config_int(c->node->cfg, "storage.verifyRate");
-    const uint64_t bytes = c->task.stop ? 0 : wk_file_check_one(c->node, id, w->share);
+    struct wk_file_check *c = user;
+    struct wk_share *share = c->at.is_share ? &c->at.share : NULL;
+    const uint64_t bytes = check_stops(c) ? 0 : wk_file_check_one(c->node, id, share);
 
-    w->bytes += bytes;
-    const uint64_t due_ms = w->began_ms + w->bytes / (rate / 1000);
-
-    do {
-        if (wk_now_ms() < c->review_at_ms + REVIEW_MS || !check_may_judge(c))
-            continue;
-        if (check_must_list(c))
-            check_records(c);
-        check_review(c);
-    } while (wk_now_ms() < due_ms && wk_task_sleep(&c->task, REVIEW_MS / 10));
-    return bytes;
+    c->at.read_bytes += FILE_COST_BYTES + bytes;
+    return FILE_COST_BYTES + bytes;
 }
 
-static void check_bytes(struct wk_file_check *c, struct wk_share *share)
+/* Reads the files of one page of the folder's listing. */
+static int check_bytes(struct wk_file_check *c, struct wk_job_step *step)
 {
-    struct walk w = { .check = c, .share = share, .began_ms = wk_now_ms() };
-    struct wk_files_source folder = { .root = c->root, .visit = check_visit, .user = &w };
     struct wk_buf page = WK_BUF_INIT;
     wkim_error err = {};
     char quoted[400];
 
-    while (check_may_judge(c) && wk_files_read(&folder, "", 0, &page, &err) == WKIM_OK && page.n)
-        continue;
-    if (err.code)
-        wk_log(&c->node->log, WK_LOG_WARN, "node", "attachments_not_verified", "reason=%s",
-               wk_log_quote(quoted, sizeof(quoted), err.text, strlen(err.text)));
-    wk_files_source_fini(&folder);
+    c->at.read_bytes = 0;
+    const int rc = wk_files_read(&c->at.folder, "", 0, &page, &err);
+
+    c->at.has_bytes = page.n > 0;
     wk_buf_fini(&page);
+    step->outcome.used = c->at.read_bytes;
+    step->outcome.rate = (uint64_t)wkim_config_int(c->node->cfg, "storage.verifyRate");
+    if (rc == WKIM_OK)
+        return rc;
+    /* This text may name a file, which the verdict must not. */
+    wk_log(&c->node->log, WK_LOG_WARN, "node", "attachments_not_verified", "reason=%s",
+           wk_log_quote(quoted, sizeof(quoted), err.text, strlen(err.text)));
+    return wk_fail(&step->failure, rc, "files.dir cannot be listed; the log has the reason");
 }
 
-/* ---- the thread ------------------------------------------------------------------------------ */
+/* ---- the job --------------------------------------------------------------------------------- */
 
 void wk_file_check_ask(wkim_node *n, enum wk_file_pass pass)
 {
@@ -469,19 +530,29 @@ void wk_file_check_ask(wkim_node *n, enum wk_file_pass pass)
         c->wanted = pass;
     if (pass == WK_FILE_PASS_ALL)
         c->verified_ms = wk_clock_wall_ms(n->clock);
-    if (!c->task.stop)
-        wkim_queue_wake(c->task.queue);
     pthread_mutex_unlock(&c->lock);
+    wk_job_wake(n, WK_JOB_FILE_CHECK);
+}
+
+void wk_file_check_forget(const wkim_node *n)
+{
+    (void)wk_mark_write(n->data_dir, LISTED_MARK, NULL, &(wkim_error){});
 }
 
 /* A node looks for its files after a restore, and reads all whenever it verifies its tables. */
-static enum wk_file_pass check_take_pass(struct wk_file_check *c, bool must_list)
+static enum wk_file_pass check_take_pass(struct wk_file_check *c, bool must_list, bool retries)
 {
     wkim_node *n = c->node;
     const uint64_t epoch = im_restored_epoch(n->im);
     const uint64_t verifies_ms = wk_verify_status(n->cluster).started_ms;
+    const enum wk_claim_state claim = check_claim(c);
 
+    /* A cluster that does not own the folder has kept its losses only in memory. */
+    must_list |= !c->has_begun && claim != WK_CLAIM_UNKNOWN && claim != WK_CLAIM_OWNER;
+    c->has_begun |= claim != WK_CLAIM_UNKNOWN;
     pthread_mutex_lock(&c->lock);
+    if (retries && c->failed > c->wanted)
+        c->wanted = c->failed;
     if (verifies_ms > c->verified_ms + SAME_PASS_MS) {
         c->verified_ms = verifies_ms;
         c->wanted = WK_FILE_PASS_ALL;
@@ -496,51 +567,62 @@ static enum wk_file_pass check_take_pass(struct wk_file_check *c, bool must_list
     return pass;
 }
 
-static void check_pass(struct wk_file_check *c, enum wk_file_pass pass)
+static void check_begin_pass(struct wk_file_check *c, enum wk_file_pass pass)
 {
+    if (pass >= c->failed)
+        c->failed = WK_FILE_PASS_NONE;
     c->rereads = pass == WK_FILE_PASS_ALL;
     check_review(c);
     c->rereads = false;
     (void)wk_listed_each(c->root, WK_FILES_AWAITED, check_review_awaited, c);
-    check_records(c);
-    if (pass == WK_FILE_PASS_SHARE) {
-        struct wk_share share = wk_file_check_next_share(c->node);
+    c->at = (struct progress){ .has_bytes = pass >= WK_FILE_PASS_SHARE,
+                               .is_share = pass == WK_FILE_PASS_SHARE,
+                               .folder = { .root = c->root, .visit = check_visit, .user = c } };
+    if (c->at.is_share)
+        c->at.share = wk_file_check_next_share(c->node);
+    check_begin_records(c);
+}
 
-        check_bytes(c, &share);
-    } else if (pass == WK_FILE_PASS_ALL) {
-        check_bytes(c, NULL);
-    }
-    const bool is_whole = check_may_judge(c);
-
-    if (is_whole)
+/* A pass that the folder's trouble has cut short is made again once that is over. */
+static void check_end_pass(struct wk_file_check *c, bool is_cut_short)
+{
+    wk_files_source_fini(&c->at.folder);
+    c->at = (struct progress){};
+    if (!is_cut_short)
         check_review(c);
     pthread_mutex_lock(&c->lock);
+    if (is_cut_short && c->running > c->wanted)
+        c->wanted = c->running;
     c->running = WK_FILE_PASS_NONE;
-    if (!is_whole && pass > c->wanted)
-        c->wanted = pass;
     pthread_mutex_unlock(&c->lock);
 }
 
-static void *check_run(void *arg)
+/* A pass can take days, so the review goes on between its steps. */
+static int check_step(void *check, struct wk_job_step *step)
 {
-    struct wk_file_check *c = arg;
+    struct wk_file_check *c = check;
+    const bool must_list = check_must_list(c);
+    int rc = WKIM_OK;
 
-    (void)pthread_setname_np(pthread_self(), "wk-files-check");
-    while (wk_task_sleep(&c->task, REVIEW_MS)) {
-        const bool must_list = check_must_list(c);
-
-        if (!wkim_node_ready(c->node) || wk_node_is_restoring(c->node) || !check_may_judge(c))
-            continue;
-        const enum wk_file_pass pass = check_take_pass(c, must_list);
-
-        if (pass)
-            check_pass(c, pass);
-        else if (wk_now_ms() >= c->review_at_ms)
-            check_review(c);
+    step->outcome.again_ms = REVIEW_MS;
+    if (!wkim_node_ready(c->node) || wk_node_is_restoring(c->node) || !check_may_judge(c)) {
+        check_end_pass(c, true);
+        return WKIM_OK;
     }
-    if (wk_file_dir_state(c->node->file_dir).trouble == WK_FILES_WELL)
-        check_store_pending(c);
-    return NULL;
+    if (c->running && must_list)
+        check_begin_records(c);
+    else if (!c->running && check_take_pass(c, must_list, step->turn.retries))
+        check_begin_pass(c, c->running);
+    if (c->running && step->turn.is_rested)
+        rc = c->at.has_records ? check_records(c, &step->outcome) : check_bytes(c, step);
+    if (rc != WKIM_OK && c->running > c->failed)
+        c->failed = c->running;
+    step->outcome.has_more = rc == WKIM_OK && (c->at.has_records || c->at.has_bytes);
+    if (c->running && !step->outcome.has_more)
+        check_end_pass(c, !check_may_judge(c));
+    else if (wk_node_now_ms(c->node) >= c->review_at_ms)
+        check_review(c);
+    return rc;
 }
 
 struct wk_file_losses wk_file_check_losses(const wkim_node *n)
@@ -556,17 +638,6 @@ struct wk_file_losses wk_file_check_losses(const wkim_node *n)
     pthread_mutex_unlock(&c->lock);
     losses.is_verifying = losses.is_verifying && check_may_judge(c);
     return losses;
-}
-
-static bool check_keeps_a_loss(struct wk_file_check *c)
-{
-    bool found = false;
-
-    pthread_mutex_lock(&c->lock);
-    for (size_t i = 0; !found && i < c->pending.n / sizeof(struct wk_listed_file); i++)
-        found = ((const struct wk_listed_file *)c->pending.p)[i].list == WK_FILES_LOST;
-    pthread_mutex_unlock(&c->lock);
-    return found;
 }
 
 int wk_file_check_vouch(const wkim_node *n)
@@ -593,6 +664,7 @@ int wk_file_check_vouch(const wkim_node *n)
                          "another cluster may be using files.dir, and may have deleted or erased "
                          "these files. If it is gone for good, run `wkim-server proceed`, and "
                          "repeat this");
+    c->is_list_wanted = true;
     if (claim != WK_CLAIM_OWNER || !check_has_listed(c) || check_keeps_a_loss(c))
         return wk_refuse(WKIM_EAGAIN, "the node has not yet listed the lost attachments in "
                                       "files.dir. If `status` shows no cause, repeat this later");
@@ -603,6 +675,8 @@ int wk_file_check_vouch(const wkim_node *n)
 
 int wk_file_check_start(wkim_node *n, wkim_error *err)
 {
+    static const struct wk_job_calls calls = { .step = check_step };
+
     if (!n->file_dir || n->file_check)
         return WKIM_OK;
     struct wk_file_check *c = wk_calloc(1, sizeof(*c));
@@ -615,29 +689,13 @@ int wk_file_check_start(wkim_node *n, wkim_error *err)
     c->listed_epoch = NOT_LISTED;
     c->verified_ms = last.finished_ms ? last.started_ms : 0;
     c->root = wk_file_dir_path(n);
-    c->wanted = WK_FILE_PASS_RECORDS;
+    c->epoch = im_restored_epoch(n->im);
+    (void)wk_mark_read(n->data_dir, LISTED_MARK, &c->listed_id, NULL);
     pthread_mutex_init(&c->lock, NULL);
     n->file_check = c;
-    pthread_mutex_lock(&c->lock);
-    const int rc = wk_task_start(&c->task, n, check_run, c);
-
-    c->task.stop = rc != WKIM_OK;
-    pthread_mutex_unlock(&c->lock);
-    return rc == WKIM_OK ? rc : wk_fail(err, rc, "files.dir: cannot start a thread");
-}
-
-void wk_file_check_stop(wkim_node *n)
-{
-    struct wk_file_check *c = n->file_check;
-
-    if (!c)
-        return;
-    pthread_mutex_lock(&c->lock);
-    if (!c->task.stop) {
-        c->task.stop = true;
-        wkim_queue_wake(c->task.queue);
-    }
-    pthread_mutex_unlock(&c->lock);
+    wk_job_add(n, WK_JOB_FILE_CHECK, &calls, c);
+    wk_job_wake(n, WK_JOB_FILE_CHECK);
+    return WKIM_OK;
 }
 
 void wk_file_check_free(wkim_node *n)
@@ -646,8 +704,9 @@ void wk_file_check_free(wkim_node *n)
 
     if (!c)
         return;
-    wk_file_check_stop(n);
-    wk_task_stop(&c->task);
+    if (wk_file_dir_state(n->file_dir).trouble == WK_FILES_WELL)
+        check_store_pending(c);
+    wk_files_source_fini(&c->at.folder);
     pthread_mutex_destroy(&c->lock);
     wk_buf_fini(&c->pending);
     wk_free(c);

@@ -6,8 +6,9 @@
 #include "node/node.h"
 
 int wk_file_check_start(wkim_node *n, wkim_error *err);
-void wk_file_check_stop(wkim_node *n); /* It does not wait for the disk. */
-void wk_file_check_free(wkim_node *n);
+void wk_file_check_free(wkim_node *n); /* Call it after the jobs have ended. */
+/* The records are about to change without the node's service, so its next start makes a pass. */
+void wk_file_check_forget(const wkim_node *n);
 
 /* A pass does what it is asked, and what is listed before that. */
 enum wk_file_pass {

@@ -1,66 +1,56 @@
 /* Apply may ask neither a clock nor the configuration, and cannot wait for a disk or a bucket.  So
  * a slot's leader asks what is due (IM_FILES_DUE), and puts the answer into the log
  * (IM_FILE_STEPS). One step decides that a file's bytes go.  Only a later answer, which is read
- * from the committed record, makes this worker delete them, and a last step then says that they
+ * from the committed record, makes this job delete them, and a last step then says that they
  * have gone.
  *
- * The worker keeps nothing that matters.  A deletion stays in its slot's queue until it has
- * succeeded, so the next leader repeats it.  The thread exists only while something is due. */
+ * A deletion stays in its slot's queue until it has succeeded, so the next leader repeats it.  One
+ * that has failed waits for the job's backoff, while new ones go on for as long as they succeed. */
 #include "node/files/deleter.h"
 
-#include <errno.h>
-#include <stdio.h>
-
-#include "base/hold.h"
 #include "im/files/file_records.h"
 #include "node/files/dir.h"
-#include "node/files/objects.h"
 #include "node/files/owner.h"
 #include "node/files/peers.h"
+#include "node/files/store.h"
 #include "node/removal/retention.h"
 
-#define RETRY_MS 3000
 #define RESCAN_MS 60000 /* A restore can replace the queues without a change of their count. */
-#define SLOW_MS 600000  /* Deletions that succeed are a backlog when they go on for so long. */
-#define ERASURE_SHOWN_MS 180000 /* An erasure that fails tries again within this time. */
-#define WARN_MS 60000
+#define STEP_MS 1000    /* A step reads the mark once, and deletes for so long. */
+#define FILES_PER_S 2000
 #define FAILURES_MAX 3 /* After so many in a row, the remaining deletions wait for the retry. */
 
 /* What the poll remembers of a slot's queues. */
 struct queues {
     uint64_t changes, scanned_ms;
     uint64_t head_ms[IM_FILE_QUEUES];
-    struct wk_buf resume; /* The thread's im_files_due.resume.  It is empty between runs. */
+    bool has_failed;      /* A call to the slot has, so all its work waits for the retry. */
+    struct wk_buf resume; /* This is im_files_due.resume, and is empty between steps. */
 };
 
 struct wk_file_deleter {
     wkim_node *node;
-    _Atomic bool working;
-    pthread_mutex_t asking; /* The thread holds it while it calls the node. */
-    struct wk_task task;
-    /* The poll writes these while there is no thread, and the thread reads them. */
     uint32_t slots;
-    bool due[WK_SLOT_COUNT_MAX];
+    /* These belong to the step, and to the poll while that is idle. */
+    enum wk_job_work work[WK_SLOT_COUNT_MAX];
     struct queues *queues;
-    /* These belong to the thread. */
-    struct wk_file_objects bucket;
-    bool is_confirmed; /* The mark has been read in this run, and names this cluster. */
     uint32_t first_slot;
-    unsigned failures; /* in a row */
-    bool has_failed;   /* in this run */
-    uint64_t warn_at_ms;
+    bool is_failing; /* A step has failed since the last retry began. */
+    bool is_stalled; /* A new deletion has, so the other new ones wait for the retry too. */
 
-    pthread_mutex_t lock; /* It guards what follows, and the start of the thread. */
-    bool stopped;
+    pthread_mutex_t lock; /* It guards the figures. */
     struct wk_file_figures figures;
-    uint64_t retry_at_ms, deleting_since_ms, erasure_failed_ms;
-    char failure[160], erasure_failure[160];
 };
 
-static bool deleter_has_bucket(const wkim_node *n)
-{
-    return *wkim_config_get(n->cfg, "files.s3.publicUrl");
-}
+/* One step of the job. */
+struct deleting {
+    struct wk_file_deleter *deleter;
+    struct wk_job_step *step;
+    struct wk_file_store store;
+    bool is_confirmed; /* The mark has been read, and names this cluster. */
+    unsigned failures; /* in a row */
+    int code;
+};
 
 /* An erasure has always deleted in a folder.  In a bucket it does so only with the key. */
 static struct im_files_due deleter_settings(const wkim_node *n)
@@ -74,95 +64,68 @@ static struct im_files_due deleter_settings(const wkim_node *n)
 
 /* ---- bytes ----------------------------------------------------------------------------------- */
 
-/* In a folder that is not the cluster's, a missing file would look like a deleted one.
- * WKIM_EAGAIN: the node has just started, and does not know that yet. */
-static int deleter_delete_in_folder(wkim_node *n, wkim_slice id, wkim_error *err)
+/* A failure that the verdict has to show replaces one that it need not. */
+static void deleter_note_failure(struct deleting *w, int rc, const wkim_error *err, bool is_shown)
 {
-    const struct wk_file_state state = wk_file_dir_state(n->file_dir);
-    char name[IM_FILE_ID_BYTES + 1] = "";
-
-    if (state.trouble == WK_FILES_HUNG || state.trouble == WK_FILES_MISSING ||
-        state.trouble == WK_FILES_DIFFER)
-        return wk_fail(err, WKIM_EIO, "%s", state.cause);
-    if (!wk_file_dir_is_compared(n->file_dir))
-        return WKIM_EAGAIN;
-    memcpy(name, id.p, IM_FILE_ID_BYTES);
-    const int error = wk_layout_delete(wk_file_dir_path(n), name);
-
-    return error ? wk_fail(err, WKIM_EIO, "files.dir: %s", strerror(error)) : WKIM_OK;
+    if (w->code != WKIM_OK && !is_shown)
+        return;
+    w->code = rc;
+    w->step->failure = *err;
+    w->step->problem = is_shown ? WK_PROBLEM_ATTACHMENTS_BACKLOG : WK_JOB_REPORTED_ELSEWHERE;
 }
 
-static int deleter_delete(struct wk_file_deleter *d, wkim_slice id, wkim_error *err)
+static int deleter_delete(struct deleting *w, wkim_slice id, wkim_error *err)
 {
-    const int rc = d->is_confirmed ? WKIM_OK : wk_file_owner_confirm(&d->task, err);
+    const int rc = w->is_confirmed ? WKIM_OK : wk_file_owner_confirm(w->step->task, err);
 
     if (rc != WKIM_OK)
         return rc == WKIM_EDENIED ? WKIM_EAGAIN : rc;
-    d->is_confirmed = true;
-    if (d->node->file_dir)
-        return deleter_delete_in_folder(d->node, id, err);
-    if (!deleter_has_bucket(d->node))
-        return wk_fail(err, WKIM_ECONFIG, "this node has neither files.dir nor a bucket");
-    return wk_objects_delete(&d->bucket, id, err);
+    w->is_confirmed = true;
+    w->step->outcome.used++;
+    return w->store.calls->delete_file(&w->store, id, err);
 }
-
-static void deleter_note_failure(struct wk_file_deleter *d, const char *cause)
-{
-    d->has_failed = true;
-    if (d->task.stop)
-        return;
-    pthread_mutex_lock(&d->lock);
-    (void)snprintf(d->failure, sizeof(d->failure), "%.150s", cause);
-    pthread_mutex_unlock(&d->lock);
-    if (wk_now_ms() < d->warn_at_ms)
-        return;
-    char quoted[400];
-
-    d->warn_at_ms = wk_now_ms() + WARN_MS;
-    (void)wk_log_quote(quoted, sizeof(quoted), cause, strlen(cause));
-    wk_log(&d->node->log, WK_LOG_WARN, "node", "file_deletion_delayed", "cause=%s", quoted);
-}
-
-/* ---- the thread ------------------------------------------------------------------------------ */
 
 /* Deletes the bytes that a step calls deleted.  Returns false if the step has to wait. */
-static bool deleter_fulfil(struct wk_file_deleter *d, struct im_file_step *step)
+static bool deleter_fulfil(struct deleting *w, struct im_file_step *step)
 {
     struct im_file_entry entry;
     wkim_error err = { 0 };
 
     if (step->action != IM_FILE_STEP_DELETED)
         return true;
-    if (d->task.stop || d->failures >= FAILURES_MAX ||
+    if (w->step->task->stop || w->failures >= FAILURES_MAX ||
         im_file_entry_parse(&entry, step->entry) != WKIM_OK)
         return false;
-    const int rc = deleter_delete(d, entry.id, &err);
+    const bool is_new = !entry.time_ms;
 
-    if (rc == WKIM_EAGAIN) {
-        d->failures = FAILURES_MAX; /* The other deletions of this run would only ask again. */
+    if (!w->step->turn.retries && (!is_new || w->deleter->is_stalled))
         return false;
+    const int rc = deleter_delete(w, entry.id, &err);
+    const bool fails_all = rc == WKIM_EAGAIN || !w->is_confirmed;
+
+    if (rc == WKIM_OK) {
+        w->failures = 0;
+        return true;
     }
-    d->failures = rc == WKIM_OK ? 0 : d->failures + 1;
-    if (rc != WKIM_OK) {
-        step->action = IM_FILE_STEP_FAILED;
-        deleter_note_failure(d, *err.text ? err.text : wkim_strerror(rc));
-    }
-    return true;
+    w->failures = fails_all ? FAILURES_MAX : w->failures + 1;
+    w->deleter->is_stalled |= is_new || fails_all;
+    deleter_note_failure(w, rc, &err, rc != WKIM_EAGAIN);
+    step->action = IM_FILE_STEP_FAILED;
+    return !fails_all;
 }
 
-static int deleter_call(struct wk_file_deleter *d, uint16_t op, uint32_t slot,
-                        struct wk_buf *in_take, struct wk_buf *answer)
+/* ---- a slot's work --------------------------------------------------------------------------- */
+
+static int deleter_call(struct deleting *w, uint16_t op, uint32_t slot, struct wk_buf *in_take,
+                        struct wk_buf *answer)
 {
-    pthread_mutex_lock(&d->asking);
-    if (!d->task.stop)
-        wk_task_send(&d->task, op, slot, in_take);
-    pthread_mutex_unlock(&d->asking);
-    wk_buf_fini(in_take);
-    return wk_task_wait(&d->task, answer);
+    wk_task_send(w->step->task, op, slot, in_take);
+    return wk_task_wait(w->step->task, answer);
 }
 
-/* Removed rows slow a scan down until they are compacted.  So the next batch of a run reads only
- * the queues that had work, each from its last step.  The next run begins at their heads again. */
+/* Removed rows slow a scan down until they are compacted.  So the next batch reads only the
+ * queues that had work, each from its last row.  The job's next step begins at their heads again.
+ */
 static void deleter_note_progress(struct wk_buf *resume, const wkim_slice last[IM_FILE_QUEUES])
 {
     wk_buf_fini(resume);
@@ -175,8 +138,9 @@ static void deleter_note_progress(struct wk_buf *resume, const wkim_slice last[I
 }
 
 /* Does one batch of a slot's work.  Returns whether that has changed anything for good. */
-static bool deleter_serve(struct wk_file_deleter *d, uint32_t slot)
+static bool deleter_serve(struct deleting *w, uint32_t slot)
 {
+    struct wk_file_deleter *d = w->deleter;
     struct im_files_due settings = deleter_settings(d->node);
     struct wk_buf request = WK_BUF_INIT, answer = WK_BUF_INIT, steps = WK_BUF_INIT;
     wkim_slice last[IM_FILE_QUEUES] = { { .n = 0 } };
@@ -185,11 +149,11 @@ static bool deleter_serve(struct wk_file_deleter *d, uint32_t slot)
 
     settings.resume = wk_buf_slice(&d->queues[slot].resume);
     im_files_due_encode(&request, &settings);
-    int rc = deleter_call(d, IM_FILES_DUE, slot, &request, &answer);
+    int rc = deleter_call(w, IM_FILES_DUE, slot, &request, &answer);
 
     for (struct wk_cursor c = wk_cursor(wk_buf_slice(&answer)); !rc && wk_cursor_left(&c);) {
         rc = im_file_step_decode(&step, wk_cursor_str(&c));
-        if (rc != WKIM_OK || !deleter_fulfil(d, &step))
+        if (rc != WKIM_OK || !deleter_fulfil(w, &step))
             continue;
         if (step.entry.n && step.entry.p[0] < IM_FILE_QUEUES)
             last[step.entry.p[0]] = step.entry;
@@ -201,86 +165,65 @@ static bool deleter_serve(struct wk_file_deleter *d, uint32_t slot)
     }
     deleter_note_progress(&d->queues[slot].resume, last);
     if (rc == WKIM_OK && (steps.n || steps.oom))
-        rc = deleter_call(d, IM_FILE_STEPS, slot, &steps, NULL);
-    /* A slot without a leader, or one that is closed for a restore, is reported by itself. */
-    if (rc == WKIM_ECORRUPT || rc == WKIM_EIO || rc == WKIM_EPROTO)
-        deleter_note_failure(d, "the records of files cannot be read");
+        rc = deleter_call(w, IM_FILE_STEPS, slot, &steps, NULL);
+    if (rc != WKIM_OK) {
+        /* A slot without a leader, or one that is closed for a restore, is reported by itself. */
+        const bool is_damaged = rc == WKIM_ECORRUPT || rc == WKIM_EIO || rc == WKIM_EPROTO;
+
+        d->queues[slot].has_failed = true;
+        deleter_note_failure(w, rc, &(wkim_error){ rc, "the records of files cannot be read" },
+                             is_damaged);
+    }
     wk_buf_fini(&request);
     wk_buf_fini(&answer);
     wk_buf_fini(&steps);
     return rc == WKIM_OK && advances;
 }
 
-/* The slots get a batch each, again and again, for a second.  The next poll then finds those that
- * have become due meanwhile. */
-static void *deleter_run(void *arg)
-{
-    struct wk_file_deleter *d = arg;
-    const uint64_t until_ms = wk_now_ms() + 1000;
-    bool goes_on = true;
+/* ---- what is due ----------------------------------------------------------------------------- */
 
-    (void)pthread_setname_np(pthread_self(), "wk-delete");
-    d->failures = d->has_failed = d->is_confirmed = 0;
-    d->bucket.task = &d->task;
-    d->first_slot++;
-    while (goes_on && wk_now_ms() < until_ms) {
-        goes_on = false;
-        for (uint32_t i = 0; i < d->slots && !d->task.stop; i++) {
-            const uint32_t slot = (d->first_slot + i) % d->slots;
-
-            d->due[slot] = d->due[slot] && deleter_serve(d, slot);
-            goes_on |= d->due[slot];
-        }
-    }
-    for (uint32_t slot = 0; slot < d->slots; slot++)
-        wk_buf_fini(&d->queues[slot].resume);
-    wk_objects_close(&d->bucket);
-    pthread_mutex_lock(&d->lock);
-    d->retry_at_ms = d->has_failed ? wk_now_ms() + RETRY_MS : 0;
-    if (!d->has_failed)
-        d->failure[0] = '\0';
-    pthread_mutex_unlock(&d->lock);
-    d->working = false;
-    return NULL;
-}
-
-/* ---- the poll -------------------------------------------------------------------------------- */
-
-/* Whether the slot has work.  After a failed read it has, so that the thread reports the cause. */
-static bool deleter_is_due(struct wk_file_deleter *d, uint32_t slot, uint64_t changes,
-                           const struct im_files_due *settings)
+/* After a failed read the slot has work, so that the step reports the cause. */
+static enum wk_job_work deleter_find_work(struct wk_file_deleter *d, uint32_t slot,
+                                          uint64_t changes, const struct im_files_due *settings)
 {
     const wkim_node *n = d->node;
     struct queues *q = &d->queues[slot];
+    const enum wk_job_work unless_failed = q->has_failed ? WK_JOB_HAS_OLD : WK_JOB_HAS_NEW;
 
-    if (q->changes != changes || wk_now_ms() > q->scanned_ms + RESCAN_MS) {
+    if (q->changes != changes || wk_node_now_ms(n) > q->scanned_ms + RESCAN_MS) {
         q->changes = 0;
         for (enum im_file_queue k = IM_FILE_QUEUE_TIMERS; k < IM_FILE_QUEUES; k++) {
             if (im_file_queue_head(n->store, slot, k, &q->head_ms[k]) != WKIM_OK)
-                return true;
+                return unless_failed;
         }
         q->changes = changes;
-        q->scanned_ms = wk_now_ms();
+        q->scanned_ms = wk_node_now_ms(n);
     }
     const uint64_t age_ms = wk_clock_age_ms(n->clock), ended_ms = q->head_ms[IM_FILE_QUEUE_ENDED];
-    const bool is_due =
+    const uint64_t deletion_ms = q->head_ms[IM_FILE_QUEUE_DELETIONS];
+    const bool decides =
         q->head_ms[IM_FILE_QUEUE_TIMERS] <= age_ms ||
         (settings->after_ms && ended_ms <= age_ms && age_ms - ended_ms >= settings->after_ms) ||
-        (settings->deletes_erased && q->head_ms[IM_FILE_QUEUE_ERASED] != UINT64_MAX) ||
-        (q->head_ms[IM_FILE_QUEUE_DELETIONS] <= age_ms && !wk_file_owner_holds_back(n));
+        (settings->deletes_erased && q->head_ms[IM_FILE_QUEUE_ERASED] != UINT64_MAX);
+    const bool deletes = deletion_ms <= age_ms && !wk_file_owner_holds_back(n);
 
-    if (is_due) /* A step may remove a queue row and leave all records as they are. */
-        q->changes = 0;
-    return is_due;
+    if (!decides && !deletes)
+        return WK_JOB_HAS_NONE;
+    q->changes = 0; /* A step may remove a queue row and leave all records as they are. */
+    const bool is_held_up = d->is_failing && (deletion_ms || d->is_stalled);
+
+    return !decides && is_held_up ? WK_JOB_HAS_OLD : unless_failed;
 }
 
-/* Adds up the slots that this node leads.  With `plans`, it also sets d->due, and returns whether
- * any slot has work. */
-static bool deleter_survey(struct wk_file_deleter *d, bool plans, struct wk_file_figures *out)
+/* Adds up the slots that this node leads.  With `plans`, it also sets d->work, and returns the most
+ * urgent of those. */
+static enum wk_job_work deleter_survey(void *deleter, bool plans)
 {
+    struct wk_file_deleter *d = deleter;
     const wkim_node *n = d->node;
     const struct im_files_due settings = deleter_settings(n);
-    bool any = false;
+    struct wk_file_figures sum = { 0 };
+    enum wk_job_work most = WK_JOB_HAS_NONE;
 
     for (uint32_t slot = 0; slot < d->slots; slot++) {
         struct im_file_totals t = { .changes = 0 };
@@ -289,143 +232,137 @@ static bool deleter_survey(struct wk_file_deleter *d, bool plans, struct wk_file
 
         if (rc != WKIM_OK)
             t = (struct im_file_totals){ .changes = 0 };
-        out->files += t.files;
-        out->bytes += t.bytes;
-        out->deleting += t.deleting;
+        sum.files += t.files;
+        sum.bytes += t.bytes;
+        sum.deleting += t.deleting;
         if (!plans)
             continue;
-        d->due[slot] = t.changes && deleter_is_due(d, slot, t.changes, &settings);
-        any |= d->due[slot];
+        d->work[slot] =
+            t.changes ? deleter_find_work(d, slot, t.changes, &settings) : WK_JOB_HAS_NONE;
+        d->queues[slot].has_failed &= d->work[slot] != WK_JOB_HAS_NONE;
+        if (d->work[slot] > most)
+            most = d->work[slot];
     }
-    return any;
-}
-
-void wk_file_deleter_poll(struct wk_file_deleter *d)
-{
-    struct wk_file_figures figures = { 0 };
-
-    if (!d->node->started)
-        return;
-    if (!d->queues) {
-        d->slots = wk_cluster_slot_count(d->node->cluster);
-        d->queues = wk_calloc(d->slots, sizeof(*d->queues));
-    }
-    if (!d->queues)
-        return;
-    const bool is_idle = !d->working && !wk_is_held("deletion");
-    const bool has_work = deleter_survey(d, is_idle, &figures);
-
+    if (plans && most == WK_JOB_HAS_NONE)
+        d->is_failing = d->is_stalled = false;
     pthread_mutex_lock(&d->lock);
-    d->figures = figures;
-    if (is_idle && !has_work) {
-        d->failure[0] = '\0';
-        d->deleting_since_ms = 0;
-    } else if (!d->deleting_since_ms || !figures.deleting) {
-        d->deleting_since_ms = figures.deleting ? wk_now_ms() : 0;
-    }
-    if (has_work && !d->stopped && wk_now_ms() >= d->retry_at_ms) {
-        wk_task_stop(&d->task);
-        d->working = true;
-        if (wk_task_start(&d->task, d->node, deleter_run, d) != WKIM_OK)
-            d->working = false; /* The next poll tries again. */
-    }
+    d->figures = sum;
     pthread_mutex_unlock(&d->lock);
+    return most;
 }
 
 struct wk_file_figures wk_file_deleter_figures(const wkim_node *n)
 {
     struct wk_file_deleter *d = n->file_deleter;
-    struct wk_file_figures f = { 0 };
 
     if (!d)
-        return f;
+        return (struct wk_file_figures){ 0 };
     pthread_mutex_lock(&d->lock);
-    f = d->figures;
-    if (*d->failure)
-        (void)snprintf(f.backlog, sizeof(f.backlog), "%s", d->failure);
-    else if (*d->erasure_failure && wk_now_ms() < d->erasure_failed_ms + ERASURE_SHOWN_MS)
-        (void)snprintf(f.backlog, sizeof(f.backlog), "an erasure waits: %s", d->erasure_failure);
-    else if (d->deleting_since_ms && wk_now_ms() > d->deleting_since_ms + SLOW_MS)
-        (void)snprintf(f.backlog, sizeof(f.backlog), "deleting has not caught up for 10 minutes");
+    const struct wk_file_figures figures = d->figures;
+
     pthread_mutex_unlock(&d->lock);
-    return f;
+    return figures;
+}
+
+/* ---- the job --------------------------------------------------------------------------------- */
+
+/* The slots get a batch each, again and again.  The next step finds those that have become due
+ * meanwhile. */
+static int deleter_step(void *deleter, struct wk_job_step *step)
+{
+    struct wk_file_deleter *d = deleter;
+    struct deleting w = { .deleter = d, .step = step, .store = wk_file_store_open(step->task) };
+    const uint64_t until_ms = wk_node_now_ms(d->node) + STEP_MS;
+    bool goes_on = true;
+
+    if (step->turn.retries && step->turn.is_rested) {
+        d->is_failing = d->is_stalled = false;
+        for (uint32_t slot = 0; slot < d->slots; slot++)
+            d->queues[slot].has_failed = false;
+    }
+    (void)deleter_survey(d, true);
+    d->first_slot++;
+    while (goes_on && step->turn.is_rested && step->outcome.used < FILES_PER_S &&
+           wk_node_now_ms(d->node) < until_ms) {
+        goes_on = false;
+        for (uint32_t i = 0; i < d->slots && !step->task->stop; i++) {
+            const uint32_t slot = (d->first_slot + i) % d->slots;
+
+            if (d->work[slot] == WK_JOB_HAS_NEW && deleter_serve(&w, slot))
+                goes_on = true;
+            else
+                d->work[slot] = WK_JOB_HAS_NONE;
+        }
+    }
+    for (uint32_t slot = 0; slot < d->slots; slot++)
+        wk_buf_fini(&d->queues[slot].resume);
+    wk_file_store_close(&w.store);
+    d->is_failing |= w.code != WKIM_OK;
+    step->outcome.has_more = goes_on;
+    step->outcome.rate = FILES_PER_S;
+    return w.code;
+}
+
+static void deleter_free(void *deleter)
+{
+    struct wk_file_deleter *d = deleter;
+
+    pthread_mutex_destroy(&d->lock);
+    wk_free(d->queues);
+    wk_free(d);
+}
+
+int wk_file_deleter_add(wkim_node *n)
+{
+    static const struct wk_job_calls calls = { deleter_step, deleter_survey, deleter_free };
+    const uint32_t slots = wk_cluster_slot_count(n->cluster);
+    struct wk_file_deleter *d = wk_calloc(1, sizeof(*d));
+    struct queues *queues = d ? wk_calloc(slots, sizeof(*queues)) : NULL;
+
+    if (!queues) {
+        wk_free(d);
+        return WKIM_ENOMEM;
+    }
+    d->node = n;
+    d->slots = slots;
+    d->queues = queues;
+    pthread_mutex_init(&d->lock, NULL);
+    n->file_deleter = d;
+    wk_job_add(n, WK_JOB_DELETION, &calls, d);
+    return WKIM_OK;
 }
 
 /* ---- erasure --------------------------------------------------------------------------------- */
 
-static int deleter_erase_in_bucket(struct wk_task *t, const char *prefix, wkim_error *err)
+/* A folder in trouble and a cluster that may not delete yet are in the verdict already. */
+int wk_file_deleter_erase(struct wk_job_step *step, const char *prefix, bool *stops_all)
 {
-    struct wk_file_objects bucket = { .task = t };
-    const int rc = wk_objects_erase(&bucket, wk_str(prefix), err);
-
-    wk_objects_close(&bucket);
-    return rc;
-}
-
-int wk_file_deleter_erase(struct wk_task *t, const char *prefix)
-{
-    struct wk_file_deleter *d = t->node->file_deleter;
+    struct wk_task *t = step->task;
+    wkim_node *n = t->node;
     wkim_error err = { 0 };
     uint64_t after_ms = 0;
-    int rc = deleter_has_bucket(t->node) ? wk_retention_file_ms(t->node, &after_ms) : WKIM_OK;
+    int rc = wk_file_store_is_bucket(n) ? wk_retention_file_ms(n, &after_ms) : WKIM_OK;
+    const bool deletes = after_ms || n->file_dir;
 
-    if (rc == WKIM_OK && (after_ms || t->node->file_dir))
+    if (rc == WKIM_OK && deletes)
         rc = wk_file_owner_confirm(t, &err);
     if (rc == WKIM_EDENIED)
         return WKIM_OK;
-    if (rc == WKIM_OK)
+    if (rc == WKIM_OK && !n->file_dir) /* Other nodes may have a folder. */
         rc = wk_file_peers_erase(t, prefix);
-    if (!after_ms || rc == WKIM_EAGAIN)
-        return rc;
+    *stops_all = rc != WKIM_OK;
+    if (rc == WKIM_OK && deletes) {
+        struct wk_file_store store = wk_file_store_open(t);
+
+        rc = store.calls->erase(&store, prefix, &err);
+        wk_file_store_close(&store);
+    }
     if (rc == WKIM_OK)
-        rc = deleter_erase_in_bucket(t, prefix, &err);
-    pthread_mutex_lock(&d->lock);
-    d->erasure_failed_ms = wk_now_ms();
-    d->erasure_failure[0] = '\0';
-    if (rc != WKIM_OK)
-        (void)snprintf(d->erasure_failure, sizeof(d->erasure_failure), "%.150s",
-                       *err.text ? err.text : wkim_strerror(rc));
-    pthread_mutex_unlock(&d->lock);
-    return t->stop ? WKIM_ESTOPPED : rc;
-}
-
-/* ---- beginning and end ----------------------------------------------------------------------- */
-
-struct wk_file_deleter *wk_file_deleter_new(wkim_node *n)
-{
-    struct wk_file_deleter *d = wk_calloc(1, sizeof(*d));
-
-    if (d) {
-        d->node = n;
-        pthread_mutex_init(&d->asking, NULL);
-        pthread_mutex_init(&d->lock, NULL);
-    }
-    return d;
-}
-
-void wk_file_deleter_stop(struct wk_file_deleter *d)
-{
-    if (!d)
-        return;
-    pthread_mutex_lock(&d->lock);
-    d->stopped = true;
-    if (d->task.queue) {
-        d->task.stop = true;
-        wkim_queue_wake(d->task.queue);
-    }
-    pthread_mutex_unlock(&d->lock);
-    pthread_mutex_lock(&d->asking);
-    pthread_mutex_unlock(&d->asking);
-}
-
-void wk_file_deleter_free(struct wk_file_deleter *d)
-{
-    if (!d)
-        return;
-    wk_file_deleter_stop(d);
-    wk_task_stop(&d->task);
-    pthread_mutex_destroy(&d->asking);
-    pthread_mutex_destroy(&d->lock);
-    wk_free(d->queues);
-    wk_free(d);
+        return t->stop ? WKIM_ESTOPPED : rc;
+    step->failure = err;
+    if (rc == WKIM_EAGAIN || (n->file_dir && wk_file_dir_state(n->file_dir).trouble))
+        step->problem = WK_JOB_REPORTED_ELSEWHERE;
+    else
+        step->problem = after_ms ? WK_PROBLEM_ATTACHMENTS_BACKLOG : WK_PROBLEM_JOB_DELAYED;
+    return rc;
 }

@@ -1,6 +1,6 @@
 /* A folder can be unmounted, full, another one than the peers', or on a share that never answers.
  * The threads that sign URLs and admit requests must know that, and must not wait for the disk.
- * So one thread checks the folder every two seconds and keeps what it finds.  It also notes when
+ * So a job checks the folder every two seconds and keeps what it finds.  It also notes when
  * it began to wait for the disk, which is how the others recognise a folder that hangs.
  *
  * The lock is never held during a call to the disk.  Uploads are admitted only while all bytes that
@@ -16,7 +16,7 @@
 #include "node/files/owner.h"
 #include "node/files/peers.h"
 #include "node/files/url.h"
-#include "node/task.h"
+#include "node/jobs/runner.h"
 
 #define CHECK_MS 2000
 /* This applies until the node is ready, so that it knows its peers by then. */
@@ -35,19 +35,17 @@ struct wk_file_dir {
     wkim_node *node;
     char *root, *address;
     struct wk_file_writer writer;
-    struct wk_task task;
-    pthread_mutex_t asking; /* The thread holds it while it calls the node. */
-    _Atomic uint64_t
-        waiting_ms; /* The thread has waited for the disk since then, unless it is 0. */
+    struct wk_task *task; /* of the step */
+    /* The step has waited for the disk since then, unless it is 0. */
+    _Atomic uint64_t waiting_ms;
     _Atomic uint64_t free_bytes;
     bool used; /* The data directory says that the node has used this path. */
+    bool has_peers, was_ready;
     uint64_t swept_ms;
     enum wk_file_trouble logged;
 
     pthread_mutex_t lock; /* It guards what follows. */
-    pthread_cond_t checked;
-    bool has_checked, is_compared, running;
-    bool is_asked;                   /* A check is wanted at once. */
+    bool has_checked, is_compared;
     char key[WK_FILE_KEY_CHARS + 1]; /* This is empty until a key has been read. */
     int error;                       /* The last check has ended with this errno. */
     uint64_t beacons;
@@ -162,7 +160,7 @@ static struct wk_file_state dir_state_of_check(const struct wk_file_dir *d)
     const uint64_t since_ms = d->waiting_ms;
     struct wk_file_state s = { .trouble = WK_FILES_WELL };
 
-    if (!d->has_checked || (since_ms && wk_now_ms() > since_ms + HUNG_MS))
+    if (!d->has_checked || (since_ms && wk_node_now_ms(d->node) > since_ms + HUNG_MS))
         return (struct wk_file_state){ WK_FILES_HUNG, "the disk of files.dir does not answer", 0 };
     if (d->error)
         return dir_state_of_error(d->error);
@@ -182,7 +180,7 @@ struct wk_file_state wk_file_dir_state(struct wk_file_dir *d)
     pthread_mutex_lock(&d->lock);
     struct wk_file_state s = dir_state_of_check(d);
     const bool failed_lately =
-        d->failure.error && wk_now_ms() < d->failure.at_ms + FAILURE_SHOWN_MS;
+        d->failure.error && wk_node_now_ms(d->node) < d->failure.at_ms + FAILURE_SHOWN_MS;
     const bool is_mounted_now = d->failure.error == WK_FILE_NOT_MOUNTED;
 
     if (d->error == UNDECIDED && s.trouble == WK_FILES_MISSING)
@@ -211,7 +209,7 @@ int wk_file_dir_failed(struct wk_file_dir *d, int error, uint64_t upload_bytes)
         d->refused_bytes = upload_bytes ? upload_bytes : 1;
     } else {
         d->failure.error = error;
-        d->failure.at_ms = wk_now_ms();
+        d->failure.at_ms = wk_node_now_ms(d->node);
     }
     pthread_mutex_unlock(&d->lock);
     return dir_refuse(&s, upload_bytes ? "the upload is refused" : "the file cannot be read");
@@ -287,7 +285,7 @@ static enum wk_erasing dir_erase(struct wk_file_dir *d, const char *uploader, ui
     const bool is_known =
         d->erasure.until_ms == until_ms && strcmp(d->erasure.uploader, uploader) == 0;
 
-    if (!d->running || dir_state_of_check(d).trouble == WK_FILES_HUNG)
+    if (d->node->closing || dir_state_of_check(d).trouble == WK_FILES_HUNG)
         return WK_ERASING_FAILED;
     if (is_known && d->erasure.state != WK_ERASING_RUNS)
         return d->erasure.state;
@@ -295,12 +293,12 @@ static enum wk_erasing dir_erase(struct wk_file_dir *d, const char *uploader, ui
         memcpy(d->erasure.uploader, uploader, sizeof(d->erasure.uploader));
         d->erasure.until_ms = until_ms;
         d->erasure.state = WK_ERASING_RUNS;
+        wk_job_wake(d->node, WK_JOB_FOLDER);
     }
-    wkim_queue_wake(d->task.queue);
     return WK_ERASING_RUNS;
 }
 
-/* Runs on a shard, so it only tells what the thread has found, and gives it work. */
+/* Runs on a shard, so it only tells what the job has found, and gives it work. */
 static int dir_answer(void *node, wkim_slice request, struct wk_relayed *handle)
 {
     struct wk_file_dir *d = ((wkim_node *)node)->file_dir;
@@ -333,8 +331,8 @@ static bool dir_goes_on(void *user)
 {
     struct wk_file_dir *d = user;
 
-    d->waiting_ms = wk_now_ms();
-    return !d->task.stop;
+    d->waiting_ms = wk_node_now_ms(d->node);
+    return !d->task->stop;
 }
 
 /* The request does not change while its state is WK_ERASING_RUNS. */
@@ -346,7 +344,7 @@ static void dir_erase_if_asked(struct wk_file_dir *d)
     pthread_mutex_unlock(&d->lock);
     if (!asked)
         return;
-    d->waiting_ms = wk_now_ms();
+    d->waiting_ms = wk_node_now_ms(d->node);
     /* The node that asks has read its own mark, but it may have another folder, or none. */
     const int error = wk_file_ownership(d->node).state != WK_CLAIM_OWNER
                           ? ECANCELED
@@ -361,7 +359,7 @@ static void dir_erase_if_asked(struct wk_file_dir *d)
     pthread_mutex_unlock(&d->lock);
 }
 
-/* ---- the thread ------------------------------------------------------------------------------ */
+/* ---- the job --------------------------------------------------------------------------------- */
 
 /* A new node of a cluster that has a folder must not make another on an empty mount point. */
 static int dir_create(const struct wk_file_dir *d)
@@ -393,19 +391,20 @@ static int dir_begin_use(struct wk_file_dir *d)
 }
 
 /* A node that is alone writes only to find out that it can. */
-static void dir_check(struct wk_file_dir *d, bool has_peers, bool was_asked)
+static void dir_check(struct wk_file_dir *d)
 {
-    const bool writes = has_peers || d->error || !d->beacons;
+    const bool writes = d->has_peers || d->error || !d->beacons;
     const bool owns = wk_file_ownership(d->node).state == WK_CLAIM_OWNER;
     char key[WK_FILE_KEY_CHARS + 1];
     uint64_t room = 0;
 
-    d->waiting_ms = wk_now_ms();
+    d->waiting_ms = wk_node_now_ms(d->node);
     int error = d->used ? 0 : dir_begin_use(d);
 
-    if (!error && owns && (d->error || !d->swept_ms || wk_now_ms() > d->swept_ms + SWEEP_MS) &&
+    if (!error && owns &&
+        (d->error || !d->swept_ms || wk_node_now_ms(d->node) > d->swept_ms + SWEEP_MS) &&
         wk_layout_sweep(&d->writer, wk_clock_age_ms(d->node->clock)) == 0)
-        d->swept_ms = wk_now_ms();
+        d->swept_ms = wk_node_now_ms(d->node);
     if (!error)
         error = wk_layout_key(&d->writer, key);
     const bool has_key = !error;
@@ -420,10 +419,8 @@ static void dir_check(struct wk_file_dir *d, bool has_peers, bool was_asked)
         memcpy(d->key, key, sizeof(key));
     d->error = error;
     d->beacons += !error && writes;
-    d->is_asked &= !was_asked;
     d->room = room;
     d->has_checked = true;
-    pthread_cond_broadcast(&d->checked);
     pthread_mutex_unlock(&d->lock);
 }
 
@@ -438,7 +435,7 @@ static void dir_review_refusal(struct wk_file_dir *d)
     pthread_mutex_unlock(&d->lock);
     if (!may_fit)
         return;
-    d->waiting_ms = wk_now_ms();
+    d->waiting_ms = wk_node_now_ms(d->node);
     const int error = wk_layout_probe(&d->writer, dir_photo_bytes(d));
 
     d->waiting_ms = 0;
@@ -448,33 +445,28 @@ static void dir_review_refusal(struct wk_file_dir *d)
     pthread_mutex_unlock(&d->lock);
 }
 
-/* Returns whether the node has peers.  Sets *ready if it was ready before it asked them. */
-static bool dir_compare(struct wk_file_dir *d, bool *ready)
+/* The comparison counts only if the node was ready before it asked its peers. */
+static void dir_compare(struct wk_file_dir *d)
 {
     struct wk_file_mismatch mismatch = { 0 };
     struct wk_file_peers peers = { 0 };
 
     /* A peer may restart or write between its answer and the read, so it gets a second chance. */
     for (int attempt = 0; attempt < 2 && (!attempt || mismatch.node); attempt++) {
-        pthread_mutex_lock(&d->asking);
-        peers.n = 0;
-        if (!d->task.stop) {
-            *ready |= wkim_node_ready(d->node) != 0;
-            wk_file_peers_ask(&d->task, &peers);
-        }
-        pthread_mutex_unlock(&d->asking);
-        d->waiting_ms = wk_now_ms();
+        d->was_ready |= wkim_node_ready(d->node) != 0;
+        wk_file_peers_ask(d->task, &peers);
+        d->waiting_ms = wk_node_now_ms(d->node);
         mismatch = wk_file_peers_compare(&peers, d->root);
         d->waiting_ms = 0;
     }
     pthread_mutex_lock(&d->lock);
     d->mismatch = mismatch;
-    d->is_compared = *ready;
+    d->is_compared = d->was_ready;
     pthread_mutex_unlock(&d->lock);
-    return peers.n > 0;
+    d->has_peers = peers.n > 0;
 }
 
-static void dir_log(struct wk_file_dir *d)
+static void dir_report_change(struct wk_file_dir *d)
 {
     const struct wk_file_state s = wk_file_dir_state(d);
     char path[300];
@@ -483,50 +475,43 @@ static void dir_log(struct wk_file_dir *d)
         return;
     d->logged = s.trouble;
     (void)wk_log_quote(path, sizeof(path), d->root, strlen(d->root));
-    if (s.trouble)
+    if (s.trouble) {
         wk_log(&d->node->log, WK_LOG_WARN, "node", "files_dir_trouble", "dir=%s cause=\"%s\"", path,
                s.cause);
-    else
-        wk_log(&d->node->log, WK_LOG_INFO, "node", "files_dir_recovered", "dir=%s", path);
+        return;
+    }
+    wk_log(&d->node->log, WK_LOG_INFO, "node", "files_dir_recovered", "dir=%s", path);
+    wk_job_retry(d->node, WK_JOB_OWNERSHIP);
+    wk_job_retry(d->node, WK_JOB_ERASURE);
+    wk_job_retry(d->node, WK_JOB_DELETION);
 }
 
-static void *dir_run(void *arg)
+static int dir_step(void *dir, struct wk_job_step *step)
 {
-    struct wk_file_dir *d = arg;
-    bool has_peers = false, ready = false;
-    uint64_t check_ms = 0;
+    struct wk_file_dir *d = dir;
 
-    (void)pthread_setname_np(pthread_self(), "wk-files");
-    do {
-        dir_erase_if_asked(d);
-        pthread_mutex_lock(&d->lock);
-        const bool is_asked = d->is_asked;
-
-        pthread_mutex_unlock(&d->lock);
-        if (wk_now_ms() < check_ms && !is_asked)
-            continue;
-        dir_check(d, has_peers, is_asked);
-        dir_review_refusal(d);
-        has_peers = dir_compare(d, &ready);
-        dir_log(d);
-        check_ms = wk_now_ms() + (ready ? CHECK_MS : STARTING_CHECK_MS);
-    } while (wk_task_sleep(&d->task, ready && d->used ? CHECK_MS : STARTING_CHECK_MS));
-    if (d->beacons)
-        wk_layout_remove_beacon(&d->writer);
-    return NULL;
+    d->task = step->task;
+    dir_erase_if_asked(d);
+    dir_check(d);
+    dir_review_refusal(d);
+    dir_compare(d);
+    dir_report_change(d);
+    if (!d->error || d->error == UNDECIDED) {
+        step->outcome.again_ms = d->was_ready ? CHECK_MS : STARTING_CHECK_MS;
+        return WKIM_OK;
+    }
+    step->problem = WK_JOB_REPORTED_ELSEWHERE; /* The verdict shows wk_file_dir_state. */
+    return wk_fail(&step->failure, WKIM_EIO, "%s", dir_state_of_error(d->error).cause);
 }
 
-void wk_file_dir_check_now(struct wk_file_dir *d)
+void wk_file_dir_check_now(struct wk_file_dir *d, struct wk_task *t)
 {
-    const uint64_t until_ms = wk_now_ms() + FIRST_CHECK_MS;
-
     pthread_mutex_lock(&d->lock);
-    d->is_asked = d->running && !*d->key;
-    if (d->is_asked)
-        wkim_queue_wake(d->task.queue);
-    while (d->is_asked && d->running && wk_cond_wait_until(&d->checked, &d->lock, until_ms))
-        continue;
+    const bool has_key = *d->key;
+
     pthread_mutex_unlock(&d->lock);
+    if (!has_key)
+        (void)wk_job_await(d->node, WK_JOB_FOLDER, t, FIRST_CHECK_MS);
 }
 
 /* ---- beginning and end ----------------------------------------------------------------------- */
@@ -544,9 +529,7 @@ int wk_file_dir_new(wkim_node *n, wkim_error *err)
         return wk_fail(err, WKIM_ENOMEM, "files.dir: out of memory");
     n->file_dir = d;
     d->node = n;
-    pthread_mutex_init(&d->asking, NULL);
     pthread_mutex_init(&d->lock, NULL);
-    wk_cond_init(&d->checked);
     d->writer.root = d->root = wk_files_root(n->cfg);
     d->address = wk_file_url_address(n->cfg, n->in_service);
     if (d->root && d->address && wk_random_bytes(&d->writer.run, sizeof(d->writer.run)) == WKIM_OK)
@@ -572,41 +555,18 @@ static void dir_report_unused(const wkim_node *n)
         wk_log(&n->log, WK_LOG_WARN, "node", "config_ignored", "key=%s text=\"%s\"", key, why);
 }
 
-int wk_file_dir_start(wkim_node *n, wkim_error *err)
+void wk_file_dir_start(wkim_node *n)
 {
+    static const struct wk_job_calls calls = { .step = dir_step };
     struct wk_file_dir *d = n->file_dir;
-    const uint64_t until_ms = wk_now_ms() + FIRST_CHECK_MS;
 
     if (!n->in_service)
         dir_report_unused(n);
     if (!d)
-        return WKIM_OK;
-    d->writer.node = (unsigned)n->set.node_id;
-    pthread_mutex_lock(&d->lock);
-    const bool running = d->running = wk_task_start(&d->task, n, dir_run, d) == WKIM_OK;
-
-    while (running && !d->has_checked && wk_cond_wait_until(&d->checked, &d->lock, until_ms))
-        continue;
-    pthread_mutex_unlock(&d->lock);
-    return running ? WKIM_OK : wk_fail(err, WKIM_ENOMEM, "files.dir: cannot start a thread");
-}
-
-void wk_file_dir_stop(wkim_node *n)
-{
-    struct wk_file_dir *d = n->file_dir;
-
-    if (!d)
         return;
-    pthread_mutex_lock(&d->lock);
-    if (d->running) {
-        d->task.stop = true;
-        wkim_queue_wake(d->task.queue);
-    }
-    d->running = false;
-    pthread_cond_broadcast(&d->checked);
-    pthread_mutex_unlock(&d->lock);
-    pthread_mutex_lock(&d->asking);
-    pthread_mutex_unlock(&d->asking);
+    d->writer.node = (unsigned)n->set.node_id;
+    wk_job_add(n, WK_JOB_FOLDER, &calls, d);
+    (void)wk_job_await(n, WK_JOB_FOLDER, NULL, FIRST_CHECK_MS);
 }
 
 void wk_file_dir_free(wkim_node *n)
@@ -615,12 +575,10 @@ void wk_file_dir_free(wkim_node *n)
 
     if (!d)
         return;
-    wk_file_dir_stop(n);
-    wk_task_stop(&d->task);
+    if (d->beacons)
+        wk_layout_remove_beacon(&d->writer);
     WK_ASSERT(d->reserved == 0);
-    pthread_cond_destroy(&d->checked);
     pthread_mutex_destroy(&d->lock);
-    pthread_mutex_destroy(&d->asking);
     wk_free(d->root);
     wk_free(d->address);
     wk_free(d);

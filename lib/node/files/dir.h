@@ -3,7 +3,7 @@
 #ifndef WK_NODE_FILES_DIR_H
 #define WK_NODE_FILES_DIR_H
 #include "node/files/layout.h"
-#include "node/node.h"
+#include "node/task.h"
 
 /* This file in the data directory has the value of files.dir that the node has used. */
 #define WK_FILE_DIR_USED "FILES"
@@ -28,12 +28,11 @@ struct wk_file_state {
  * calls these, because it has to tell the others that it has no folder. */
 int wk_file_dir_new(wkim_node *n, wkim_error *err);
 /* Waits briefly for the first check of the folder. */
-int wk_file_dir_start(wkim_node *n, wkim_error *err);
-/* After this the thread calls the node no more.  It does not wait for the disk. */
-void wk_file_dir_stop(wkim_node *n);
-void wk_file_dir_free(wkim_node *n);
-/* Unless the folder has been usable, the thread checks it at once.  This waits briefly for that. */
-void wk_file_dir_check_now(struct wk_file_dir *d);
+void wk_file_dir_start(wkim_node *n);
+void wk_file_dir_free(wkim_node *n); /* Call it after the jobs have ended.  It touches the disk. */
+/* For the step of another job.  Unless the folder has been usable, this has it checked at once, and
+ * waits briefly for that. */
+void wk_file_dir_check_now(struct wk_file_dir *d, struct wk_task *t);
 
 /* Returns the absolute path, or NULL if the node has no folder. */
 const char *wk_file_dir_path(const wkim_node *n);

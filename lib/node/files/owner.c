@@ -1,4 +1,4 @@
-/* Each node has a thread that reads the cluster's record and the mark, asks claim.c, and stores
+/* Each node has a job that reads the cluster's record and the mark, asks claim.c, and stores
  * what that decides.  The nodes need no leader: a change of the record succeeds for only one of
  * them, and the mark is written after it.
  *
@@ -12,13 +12,13 @@
 #include <stdlib.h>
 #include <sys/stat.h>
 
-#include "backup/files.h"
 #include "base/cursor.h"
 #include "base/folder.h"
 #include "base/level.h"
 #include "im/changes.h"
 #include "im/files/file_records.h"
 #include "im/restored.h"
+#include "node/files/check.h"
 #include "node/files/dir.h"
 #include "node/files/owner_state.h"
 #include "node/reply.h"
@@ -28,7 +28,6 @@
 #define AWAIT_MS 2000
 /* A bucket that has no mark yet is left alone for so long, unless something is to be deleted. */
 #define BUCKET_REST_MS 60000
-#define FAILURE_SHOWN_AFTER_MS 600000
 #define STEPS_IN_A_ROW 4
 
 /* ---- the data directory ---------------------------------------------------------------------- */
@@ -65,12 +64,8 @@ static void owner_find_home(struct wk_file_owner *o)
 static int owner_call(struct wk_file_owner *o, uint16_t op, struct wk_buf *in_take,
                       struct wk_buf *answer)
 {
-    pthread_mutex_lock(&o->asking);
-    if (!o->task.stop)
-        wk_task_send(&o->task, op, IM_TENURE_SLOT, in_take);
-    pthread_mutex_unlock(&o->asking);
-    wk_buf_fini(in_take);
-    return wk_task_wait(&o->task, answer);
+    wk_task_send(o->store.task, op, IM_TENURE_SLOT, in_take);
+    return wk_task_wait(o->store.task, answer);
 }
 
 static int owner_decode(struct im_tenure *out, wkim_slice row)
@@ -131,13 +126,11 @@ static bool owner_has_records(struct wk_file_owner *o)
     const wkim_node *n = o->node;
     bool found = false;
 
-    pthread_mutex_lock(&o->asking);
-    for (uint32_t i = 0; !o->task.stop && !found && i < wk_cluster_slot_count(n->cluster); i++) {
+    for (uint32_t i = 0; !found && i < wk_cluster_slot_count(n->cluster); i++) {
         struct im_file_totals t;
 
         found = im_file_totals_stored(n->store, i, &t) != WKIM_OK || t.changes;
     }
-    pthread_mutex_unlock(&o->asking);
     return found;
 }
 
@@ -159,74 +152,17 @@ static void owner_describe_data(struct wk_file_owner *o, struct wk_claim_facts *
 
 /* ---- the place ------------------------------------------------------------------------------- */
 
-static int owner_fail_in_folder(wkim_error *err, int error)
-{
-    return wk_fail(err, WKIM_EIO, "files.dir: %s",
-                   error == WK_FILE_NOT_MOUNTED ? "it lacks its folder meta" : strerror(error));
-}
-
-static int owner_read_mark(struct wk_file_owner *o, struct wk_claim_facts *f, wkim_error *err)
-{
-    struct wk_buf text = WK_BUF_INIT;
-    int rc = WKIM_OK;
-
-    if (f->is_bucket) {
-        rc = wk_objects_get(&o->bucket, WK_MARK_NAME, &text, err);
-    } else {
-        const int error = wk_layout_get_mark(wk_file_dir_path(o->node), &text, &f->is_new);
-
-        if (error)
-            rc = error == ENOENT ? WKIM_ENOTFOUND : owner_fail_in_folder(err, error);
-    }
-    wk_buf_u8(&text, 0);
-    if (text.oom)
-        rc = WKIM_ENOMEM;
-    f->has_mark = rc == WKIM_OK;
-    if (f->has_mark)
-        f->mark = wk_mark_parse((const char *)text.p);
-    if (!f->is_bucket)
-        f->filled = wk_filled_get(wk_file_dir_path(o->node), f->mark.beat);
-    wk_buf_fini(&text);
-    return rc == WKIM_ENOTFOUND ? WKIM_OK : rc;
-}
-
-static int owner_write_mark(struct wk_file_owner *o, const struct wk_owner_mark *mark,
-                            wkim_error *err)
-{
-    struct wk_buf text = WK_BUF_INIT;
-    int rc = WKIM_ENOMEM;
-
-    wk_mark_format(&text, mark);
-    if (!text.oom && o->place == IM_TENURE_OF_BUCKET) {
-        rc = wk_objects_replace(&o->bucket, WK_MARK_NAME, wk_buf_slice(&text), err);
-    } else if (!text.oom) {
-        const int error =
-            wk_layout_put_mark(wk_file_dir_writer(o->node->file_dir), wk_buf_slice(&text));
-
-        rc = error ? owner_fail_in_folder(err, error) : WKIM_OK;
-    }
-    wk_buf_fini(&text);
-    return rc;
-}
-
 /* A listing is made only if it can matter. */
 static int owner_look_for_files(struct wk_file_owner *o, struct wk_claim_facts *f, wkim_error *err)
 {
     const bool is_own = f->has_mark && f->mark.owner == f->record.id && f->record.epoch == f->epoch;
-    bool has_file = true;
 
     if (is_own || (f->has_mark && f->mark.owner != f->held_id))
         return WKIM_OK;
-    if (f->is_bucket) {
-        const int found = wk_objects_have_file(&o->bucket, err);
+    const int found = o->store.calls->has_file(&o->store, err);
 
-        f->is_empty = found == 0;
-        return found < 0 && found != WKIM_EUNSUPPORTED ? found : WKIM_OK;
-    }
-    const int error = wk_files_find_uploader(wk_file_dir_path(o->node), &has_file);
-
-    f->is_empty = !has_file;
-    return error ? owner_fail_in_folder(err, error) : WKIM_OK;
+    f->is_empty = found == 0;
+    return found < 0 ? found : WKIM_OK;
 }
 
 /* A beat is random, so one that is still there proves silence, however seldom it was read. */
@@ -238,11 +174,11 @@ static void owner_watch(struct wk_file_owner *o, struct wk_claim_facts *f)
 
     f->was_renewed = is_same_cluster && o->watch.beat && beat != o->watch.beat;
     if (!is_same_cluster || beat != o->watch.beat)
-        o->watch.since_ms = wk_now_ms();
+        o->watch.since_ms = wk_node_now_ms(o->node);
     o->watch.id = f->record.id;
     o->watch.beat = beat;
     o->watch.period_ms = f->has_mark ? wk_claim_period_ms(&f->mark) : 0;
-    f->silent_ms = wk_now_ms() - o->watch.since_ms;
+    f->silent_ms = wk_node_now_ms(o->node) - o->watch.since_ms;
 }
 
 /* ---- one look -------------------------------------------------------------------------------- */
@@ -252,8 +188,8 @@ static void owner_watch(struct wk_file_owner *o, struct wk_claim_facts *f)
  * node that joined it below the floor forgets at a restart that the mark is the cluster's own. */
 static bool owner_leaves_bucket_alone(const struct wk_file_owner *o, const struct wk_claim_facts *f)
 {
-    const bool has_rested =
-        atomic_load(&o->node->was_below_floor) || wk_now_ms() > o->started_ms + BUCKET_REST_MS;
+    const bool has_rested = atomic_load(&o->node->was_below_floor) ||
+                            wk_node_now_ms(o->node) > o->started_ms + BUCKET_REST_MS;
 
     return f->is_bucket && !f->record.id && (!f->epoch || f->is_original) &&
            !(has_rested && (f->has_records || f->is_upgraded));
@@ -271,7 +207,7 @@ static void owner_tell_folder(struct wk_file_owner *o, const struct wk_claim_fac
     o->shown.may_create = may_create;
     pthread_mutex_unlock(&o->lock);
     if (is_news && !f->is_bucket)
-        wk_file_dir_check_now(o->node->file_dir);
+        wk_file_dir_check_now(o->node->file_dir, o->store.task);
 }
 
 /* The record is read on both sides of the mark, so the two belong to one moment.  WKIM_ECONFLICT:
@@ -279,7 +215,7 @@ static void owner_tell_folder(struct wk_file_owner *o, const struct wk_claim_fac
 static int owner_gather(struct wk_file_owner *o, struct wk_claim_facts *f, wkim_error *err)
 {
     struct wk_claim_facts after = { 0 };
-    int rc = owner_read_mark(o, f, err);
+    int rc = o->store.calls->read_mark(&o->store, f, err);
 
     if (rc == WKIM_OK)
         rc = owner_look_for_files(o, f, err);
@@ -291,7 +227,7 @@ static int owner_gather(struct wk_file_owner *o, struct wk_claim_facts *f, wkim_
         !owner_is_same(&after.record, &f->record))
         return WKIM_ECONFLICT;
     owner_watch(o, f);
-    rc = wk_random_bytes(f->fresh, sizeof(f->fresh));
+    rc = wk_clock_random(o->node->clock, f->fresh, sizeof(f->fresh));
     for (size_t i = 0; i < sizeof(f->fresh) / sizeof(f->fresh[0]); i++)
         f->fresh[i] = f->fresh[i] >> 1 | 2;
     return rc;
@@ -300,7 +236,7 @@ static int owner_gather(struct wk_file_owner *o, struct wk_claim_facts *f, wkim_
 struct look {
     bool is_asked, is_chosen;
     enum wk_claim_state state;
-    uint64_t wait_s, restore;
+    uint64_t wait_s, restore, id;
     bool goes_on; /* The decision has had an effect that the next step must see. */
     wkim_error failure, write_failure;
 };
@@ -317,23 +253,28 @@ static int owner_act(struct wk_file_owner *o, const struct wk_claim_facts *f, st
         return rc;
     l->is_chosen = false;
     l->state = c.state;
+    l->id = c.record.id;
+    /* A folder that has missed renewals was put back from a snapshot, and may lack files. */
+    if (!o->has_read_mark && f->has_mark && f->mark.renewals + 1 < f->record.renewals)
+        wk_file_check_ask(o->node, WK_FILE_PASS_RECORDS);
+    o->has_read_mark = true;
     if (c.state == WK_CLAIM_WAITS)
         l->wait_s = f->mark.lease_s - f->silent_ms / 1000;
     if (o->is_moved)
         owner_note_home(o);
     if (o->watch.id != c.record.id)
-        o->watch.since_ms = wk_now_ms();
+        o->watch.since_ms = wk_node_now_ms(o->node);
     o->watch.id = c.record.id;
     if (owns)
         o->held_id = c.record.id;
     if (rc == WKIM_OK && c.writes_mark &&
-        owner_write_mark(o, &c.mark, &l->write_failure) == WKIM_OK) {
+        o->store.calls->write_mark(&o->store, &c.mark, &l->write_failure) == WKIM_OK) {
         l->goes_on = !f->has_mark || c.state == WK_CLAIM_UNKNOWN;
         o->has_renewed = true;
         if (f->filled && f->mark.beat != c.mark.beat)
             wk_filled_drop(wk_file_dir_path(o->node), f->mark.beat);
         if (o->watch.beat != c.mark.beat)
-            o->watch.since_ms = wk_now_ms();
+            o->watch.since_ms = wk_node_now_ms(o->node);
         o->watch.beat = c.mark.beat;
         o->watch.period_ms = wk_claim_period_ms(&c.mark);
     }
@@ -381,48 +322,33 @@ static void owner_log(const struct wk_file_owner *o, enum wk_claim_state state)
 /* After a failure, the state of the last look stays, but nobody gets a confirmation. */
 static void owner_publish(struct wk_file_owner *o, const struct look *l, int rc)
 {
-    const char *cause = rc == WKIM_OK ? l->write_failure.text : l->failure.text;
-
     pthread_mutex_lock(&o->lock);
     const bool is_news = rc == WKIM_OK && l->state != o->shown.state;
+    const bool has_recovered = rc == WKIM_OK && o->result.code != WKIM_OK;
 
     if (rc == WKIM_OK) {
         o->shown.state = l->state;
         o->shown.wait_s = l->wait_s;
         o->shown.restore = l->restore;
+        o->shown.id = l->id;
     }
     o->result = l->failure;
     o->result.code = rc;
     o->is_chosen |= l->is_chosen && rc == WKIM_ECONFLICT;
     o->shown.is_choosing = o->is_chosen;
-    if (!*cause || !o->failing_since_ms)
-        o->failing_since_ms = *cause ? wk_now_ms() : 0;
-    const bool lasts = *cause && wk_now_ms() > o->failing_since_ms + FAILURE_SHOWN_AFTER_MS;
-
-    (void)snprintf(o->shown.failure, sizeof(o->shown.failure), "%.150s", lasts ? cause : "");
-    o->ended++;
-    pthread_cond_broadcast(&o->stepped);
     pthread_mutex_unlock(&o->lock);
     if (is_news)
         owner_log(o, l->state);
+    if (is_news || has_recovered) {
+        wk_job_retry(o->node, WK_JOB_ERASURE);
+        wk_job_retry(o->node, WK_JOB_DELETION);
+    }
 }
 
-/* Returns the time until the next look.  Each request to a bucket has a price. */
-static uint64_t owner_look(struct wk_file_owner *o)
+/* Each request to a bucket has a price. */
+static uint64_t owner_next_look_ms(const struct wk_file_owner *o, const struct look *l, int rc)
 {
-    struct look l = { .goes_on = true, .restore = im_restored_epoch(o->node->im) };
-    int rc = WKIM_OK;
-
-    pthread_mutex_lock(&o->lock);
-    l.is_asked = o->is_asked;
-    l.is_chosen = o->is_chosen;
-    o->is_asked = o->is_chosen = false;
-    o->begun++;
-    pthread_mutex_unlock(&o->lock);
-    for (int i = 0; i < STEPS_IN_A_ROW && l.goes_on; i++)
-        rc = owner_step(o, &l);
-    owner_publish(o, &l, rc);
-    const bool is_settled = l.state == WK_CLAIM_OWNER || l.state == WK_CLAIM_COPY;
+    const bool is_settled = l->state == WK_CLAIM_OWNER || l->state == WK_CLAIM_COPY;
     const uint64_t period_ms = o->watch.period_ms ? o->watch.period_ms : LOOK_MS;
 
     if (!wk_file_ownership(o->node).is_decided || rc == WKIM_ECONFLICT ||
@@ -433,29 +359,33 @@ static uint64_t owner_look(struct wk_file_owner *o)
     return period_ms < LOOK_MS ? period_ms : LOOK_MS;
 }
 
-/* Returns false if the thread must end. */
-static bool owner_rest(struct wk_file_owner *o, uint64_t ms)
+/* Only the folder or bucket makes the job fail.  A slot without a leader is reported by itself. */
+static int owner_look(void *owner, struct wk_job_step *step)
 {
-    const uint64_t until_ms = wk_now_ms() + ms;
+    struct wk_file_owner *o = owner;
+    struct look l = { .goes_on = true, .restore = im_restored_epoch(o->node->im) };
+    int rc = WKIM_OK;
 
+    if (!o->store.task)
+        o->store = wk_file_store_open(step->task);
     pthread_mutex_lock(&o->lock);
-    while (!o->is_stopped && !o->is_asked && wk_cond_wait_until(&o->stepped, &o->lock, until_ms))
-        continue;
-    const bool goes_on = !o->is_stopped;
-
+    l.is_asked = o->is_asked;
+    l.is_chosen = o->is_chosen;
+    o->is_asked = o->is_chosen = false;
     pthread_mutex_unlock(&o->lock);
-    return goes_on;
-}
-
-static void *owner_run(void *arg)
-{
-    struct wk_file_owner *o = arg;
-
-    (void)pthread_setname_np(pthread_self(), "wk-owner");
-    while (owner_rest(o, owner_look(o)))
-        continue;
-    wk_objects_close(&o->bucket);
-    return NULL;
+    for (int i = 0; i < STEPS_IN_A_ROW && l.goes_on; i++)
+        rc = owner_step(o, &l);
+    owner_publish(o, &l, rc);
+    step->failure = rc == WKIM_OK ? l.write_failure : l.failure;
+    if (!*step->failure.text) {
+        step->outcome.again_ms = owner_next_look_ms(o, &l, rc);
+        return WKIM_OK;
+    }
+    if (o->place == IM_TENURE_OF_BUCKET)
+        step->problem = WK_PROBLEM_ATTACHMENTS_UNMARKED;
+    else if (wk_file_dir_state(o->node->file_dir).trouble)
+        step->problem = WK_JOB_REPORTED_ELSEWHERE;
+    return WKIM_EIO;
 }
 
 /* ---- beginning and end ----------------------------------------------------------------------- */
@@ -478,7 +408,10 @@ int wk_file_owner_is_another(wkim_node *n, wkim_error *err)
 {
     struct wk_file_owner o = { .node = n, .place = IM_TENURE_OF_FOLDER };
     struct wk_claim_facts f = {};
-    int rc = owner_read_mark(&o, &f, err);
+    struct wk_task task = { .node = n };
+
+    o.store = wk_file_store_open(&task);
+    int rc = o.store.calls->read_mark(&o.store, &f, err);
 
     if (rc != WKIM_OK || !f.has_mark || f.filled)
         return rc;
@@ -506,7 +439,7 @@ static void owner_decide_alone(struct wk_file_owner *o)
 
 int wk_file_owner_new(wkim_node *n, wkim_error *err)
 {
-    const bool has_bucket = *wkim_config_get(n->cfg, "files.s3.publicUrl");
+    const bool has_bucket = wk_file_store_is_bucket(n);
 
     if (n->file_owner || (!has_bucket && !n->file_dir))
         return WKIM_OK;
@@ -517,33 +450,27 @@ int wk_file_owner_new(wkim_node *n, wkim_error *err)
     o->node = n;
     o->place = has_bucket ? IM_TENURE_OF_BUCKET : IM_TENURE_OF_FOLDER;
     o->shown.is_bucket = has_bucket;
-    o->bucket.task = &o->task;
-    pthread_mutex_init(&o->asking, NULL);
     pthread_mutex_init(&o->lock, NULL);
-    wk_cond_init(&o->stepped);
     n->file_owner = o;
     return WKIM_OK;
 }
 
-int wk_file_owner_start(wkim_node *n, wkim_error *err)
+void wk_file_owner_start(wkim_node *n)
 {
+    static const struct wk_job_calls calls = { .step = owner_look };
     struct wk_file_owner *o = n->file_owner;
 
-    if (o) {
-        o->started_ms = wk_now_ms();
+    if (o)
+        o->started_ms = wk_node_now_ms(n);
+    if (o && !n->world)
         owner_find_home(o);
-    }
     if (o && !n->links)
         owner_decide_alone(o);
-    const int rc = wk_file_dir_start(n, err);
-
-    if (rc != WKIM_OK || !o)
-        return rc;
-    pthread_mutex_lock(&o->lock);
-    const bool runs = wk_task_start(&o->task, n, owner_run, o) == WKIM_OK;
-
-    pthread_mutex_unlock(&o->lock);
-    return runs ? WKIM_OK : wk_fail(err, WKIM_ENOMEM, "files: cannot start a thread");
+    wk_file_dir_start(n);
+    if (!o)
+        return;
+    wk_job_add(n, WK_JOB_OWNERSHIP, &calls, o);
+    wk_job_wake(n, WK_JOB_OWNERSHIP);
 }
 
 void wk_file_owner_await(wkim_node *n)
@@ -552,44 +479,14 @@ void wk_file_owner_await(wkim_node *n)
 
     if (!o || !n->file_dir)
         return;
-    pthread_mutex_lock(&o->lock);
-    const uint64_t look = o->begun + 1;
+    const uint64_t now_ms = wk_node_now_ms(n);
+    uint64_t until_ms = 0;
 
-    if (!o->await_until_ms) {
-        o->await_until_ms = wk_now_ms() + AWAIT_MS;
-        o->is_asked = !o->shown.state;
-        pthread_cond_broadcast(&o->stepped);
-    }
-    while (!o->shown.state && o->ended < look && !o->is_stopped &&
-           wk_cond_wait_until(&o->stepped, &o->lock, o->await_until_ms))
-        continue;
+    if (atomic_compare_exchange_strong(&o->await_until_ms, &until_ms, now_ms + AWAIT_MS))
+        until_ms = now_ms + AWAIT_MS;
+    if (now_ms < until_ms && !wk_file_ownership(n).state)
+        (void)wk_job_await(n, WK_JOB_OWNERSHIP, NULL, until_ms - now_ms);
     o->await_until_ms = 1;
-    pthread_mutex_unlock(&o->lock);
-}
-
-void wk_file_owner_stop(wkim_node *n)
-{
-    struct wk_file_owner *o = n->file_owner;
-
-    if (!o)
-        return;
-    pthread_mutex_lock(&o->lock);
-    if (!o->is_stopped && o->task.queue) {
-        o->task.stop = true;
-        wkim_queue_wake(o->task.queue);
-    }
-    o->is_stopped = true;
-    pthread_cond_broadcast(&o->stepped);
-    pthread_mutex_unlock(&o->lock);
-    pthread_mutex_lock(&o->asking);
-    pthread_mutex_unlock(&o->asking);
-}
-
-void wk_file_owner_end(wkim_node *n)
-{
-    wk_file_owner_stop(n);
-    if (n->file_owner)
-        wk_task_stop(&n->file_owner->task);
 }
 
 void wk_file_owner_free(wkim_node *n)
@@ -598,9 +495,8 @@ void wk_file_owner_free(wkim_node *n)
 
     if (!o)
         return;
-    pthread_cond_destroy(&o->stepped);
+    wk_file_store_close(&o->store);
     pthread_mutex_destroy(&o->lock);
-    pthread_mutex_destroy(&o->asking);
     wk_free(o);
     n->file_owner = NULL;
 }

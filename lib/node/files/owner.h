@@ -3,21 +3,18 @@
 #ifndef WK_NODE_FILES_OWNER_H
 #define WK_NODE_FILES_OWNER_H
 #include "node/files/claim.h"
-#include "node/task.h"
+#include "node/jobs/runner.h"
 
 /* Call the first after wk_file_dir_new, and the second once the node has started.  That also starts
- * the folder's thread, which must know whether it may create the folder. */
+ * the folder's job, which must know whether it may create the folder. */
 int wk_file_owner_new(wkim_node *n, wkim_error *err);
-int wk_file_owner_start(wkim_node *n, wkim_error *err);
+void wk_file_owner_start(wkim_node *n);
 /* Waits for the first decision about a folder.  All calls together wait two seconds at most. */
 void wk_file_owner_await(wkim_node *n);
-/* After this the thread calls the node no more.  It does not wait for the disk. */
-void wk_file_owner_stop(wkim_node *n);
-/* Waits for the thread.  The folder is freed after this, and before wk_file_owner_free. */
-void wk_file_owner_end(wkim_node *n);
+/* Call it after the jobs have ended, and the folder has been freed. */
 void wk_file_owner_free(wkim_node *n);
 /* Whether another cluster has marked the folder: 1, 0 or an error.  This is for an import, whose
- * node has no such thread, so it reads the node's own store.  It blocks. */
+ * node has no such job, so it reads the node's own store.  It blocks. */
 int wk_file_owner_is_another(wkim_node *n, wkim_error *err);
 
 /* ---- ownership.c ----------------------------------------------------------------------------- */
@@ -32,14 +29,14 @@ struct wk_file_ownership {
     bool is_choosing;  /* The operator has chosen this cluster, and `state` is from before. */
     uint64_t restore;  /* This was im_restored_epoch before that look. */
     uint64_t wait_s;   /* With WK_CLAIM_WAITS, the lease ends after this time. */
-    char failure[160]; /* The mark has not been read or renewed for a long time, for this cause. */
+    uint64_t id;       /* The cluster had this id, which changes whenever it takes a place. */
 };
 struct wk_file_ownership wk_file_ownership(const wkim_node *n);
 void wk_file_owner_note_versions(wkim_node *n);
 /* Whether the last look has found that the cluster must not delete. */
 bool wk_file_owner_holds_back(const wkim_node *n);
 
-/* For the thread of a task, before it deletes.  It reads the mark anew, and blocks.
+/* For the step of another job, before it deletes.  It reads the mark anew, and blocks.
  *   WKIM_EDENIED  the files are another cluster's, so this one never deletes them
  *   WKIM_EAGAIN   that is not decided yet, and the verdict says why
  *   WKIM_EIO      the mark cannot be read */

@@ -1,9 +1,8 @@
-/* The questions to the thread of owner.c.  They call nothing that the thread calls, so the folder
+/* The questions to the job of owner.c.  They call nothing that the job calls, so the folder
  * and the bucket can ask them too. */
 #include "node/files/owner_state.h"
 
 #define CONFIRM_MS 30000
-#define STOP_CHECK_MS 100
 
 struct wk_file_ownership wk_file_ownership(const wkim_node *n)
 {
@@ -37,20 +36,17 @@ bool wk_file_owner_holds_back(const wkim_node *n)
 int wk_file_owner_confirm(struct wk_task *t, wkim_error *err)
 {
     struct wk_file_owner *o = t->node->file_owner;
-    const uint64_t until_ms = wk_now_ms() + CONFIRM_MS;
 
     if (im_is_rehearsal(t->node->im))
         return WKIM_EDENIED;
     if (!o)
         return WKIM_OK;
     pthread_mutex_lock(&o->lock);
-    const uint64_t look = o->begun + 1;
-
     o->is_asked = true;
-    pthread_cond_broadcast(&o->stepped);
-    while (o->ended < look && !o->is_stopped && !t->stop && wk_now_ms() < until_ms)
-        (void)wk_cond_wait_until(&o->stepped, &o->lock, wk_now_ms() + STOP_CHECK_MS);
-    const bool has_looked = o->ended >= look;
+    pthread_mutex_unlock(&o->lock);
+    const bool has_looked = wk_job_await(t->node, WK_JOB_OWNERSHIP, t, CONFIRM_MS);
+
+    pthread_mutex_lock(&o->lock);
     const enum wk_claim_state state = o->shown.state;
     const wkim_error result = o->result;
 
@@ -100,6 +96,6 @@ void wk_file_owner_choose(wkim_node *n)
 
     pthread_mutex_lock(&o->lock);
     o->shown.is_choosing = o->is_chosen = o->is_asked = true;
-    pthread_cond_broadcast(&o->stepped);
     pthread_mutex_unlock(&o->lock);
+    wk_job_wake(n, WK_JOB_OWNERSHIP);
 }

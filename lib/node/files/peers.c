@@ -44,18 +44,11 @@ static int peers_send(struct wk_task *t, uint64_t node, const struct wk_file_que
 
 void wk_file_peers_ask(struct wk_task *t, struct wk_file_peers *out)
 {
-    size_t pending = 0;
-
     (void)peers_list(t->node, out);
     for (size_t i = 0; i < out->n; i++)
-        pending += peers_send(t, out->of[i].node, &(struct wk_file_question){ 0 }, i) == WKIM_OK;
-    while (pending && !t->stop) {
+        t->pending += peers_send(t, out->of[i].node, &(struct wk_file_question){ 0 }, i) == WKIM_OK;
+    for (wkim_reply *r; (r = wk_task_next(t));) {
         struct wk_file_answer a;
-        wkim_reply *r;
-
-        if (wkim_queue_next(t->queue, &r, -1) != WKIM_OK)
-            continue;
-        pending--;
         struct wk_file_peer *peer = &out->of[wkim_reply_tag(r)];
 
         if (wkim_reply_code(r) == WKIM_OK &&

@@ -36,7 +36,4 @@ void wk_check_file_owner(const wkim_node *n, long long id, json_t *list)
     else if (o.state != WK_CLAIM_UNKNOWN && o.state != WK_CLAIM_OWNER)
         wk_problem_add(list, states[o.state].kind, id, 0, "node %lld %s %s", id,
                        states[o.state].text, place);
-    if (*o.failure && o.is_bucket)
-        wk_problem_add(list, WK_PROBLEM_ATTACHMENTS_UNMARKED, id, 0,
-                       "node %lld cannot keep the owner's mark in the bucket: %s", id, o.failure);
 }

@@ -14,6 +14,8 @@ void wk_check_twins(wkim_node *n, const struct wk_status *s, json_t *list);
 void wk_check_differences(const wkim_node *n, const struct wk_status *s, json_t *list);
 /* attachments.c: what keeps the node from deleting or storing attachments, and a rehearsal */
 void wk_check_file_owner(const wkim_node *n, long long id, json_t *list);
+/* jobs.c: the background jobs that fail or do not catch up */
+void wk_check_jobs(const wkim_node *n, long long id, json_t *list);
 /* verification.c: the body of GET /cluster/verify; owned */
 json_t *wk_report_verification(wkim_node *n);
 /* restart.c: appends the JSON of wkim_node_may_stop.  status and health are the bodies of

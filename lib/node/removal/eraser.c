@@ -3,15 +3,11 @@
 #include "im/erasure/erasure.h"
 #include "im/restored.h"
 #include "node/files/deleter.h"
-#include "node/files/owner.h"
+#include "node/jobs/runner.h"
 #include "node/reply.h"
-#include "node/task.h"
 #include <stdio.h>
 #include <wkim/file.h>
 
-#define RETRY_MS 500
-#define FILES_RETRY_MS 2000
-#define WARN_MS 60000
 #define CALLS_AT_ONCE 256
 
 struct erasing {
@@ -23,15 +19,14 @@ struct erasing {
 
 struct wk_eraser {
     wkim_node *node;
-    pthread_mutex_t lock; /* for `stopped`, and to start or join the thread */
-    bool stopped;
-    _Atomic bool working;
-    struct wk_task task;
+    struct wk_task *task; /* of the step */
     struct wk_buf answer;
     struct erasing batch[IM_ERASURES_AT_ONCE]; /* the tasks that share a scan, oldest first */
     size_t n_batch;
     struct wk_buf queue_at; /* the key of the queue from which on tasks may still join them */
-    uint32_t slots_done;    /* of the last step, for the log */
+    uint32_t slots_done;    /* of the last step */
+    struct wk_buf new_from; /* The tasks before this key wait only for their files. */
+    bool is_stalled;        /* A slot has failed, so new tasks wait for the retry too. */
 };
 
 static struct wk_buf eraser_request(wkim_slice uid, bool start, const struct im_erasure *state)
@@ -98,8 +93,8 @@ int wk_eraser_start(wkim_node *n, wkim_slice uid, const char *actor, const char 
     int rc = wk_api_started(n);
     if (rc != WKIM_OK)
         return rc;
-    if (n->world)
-        return wk_node_refuse_simulated("erasure");
+    if (n->world) /* It has no audit log. */
+        actor = NULL;
     const struct im_erasure state = { .started_ms = wk_clock_wall_ms(n->clock) };
     struct wk_buf in = eraser_request(uid, true, &state);
     if (actor)
@@ -205,8 +200,8 @@ static int eraser_load(struct wk_eraser *e, struct erasing *u)
     struct wk_buf in = WK_BUF_INIT;
 
     wk_buf_str(&in, wk_buf_slice(&u->uid));
-    wk_task_send(&e->task, IM_ERASURE_GET, IM_ERASURE_SLOT, &in);
-    int rc = wk_task_wait(&e->task, &e->answer);
+    wk_task_send(e->task, IM_ERASURE_GET, IM_ERASURE_SLOT, &in);
+    int rc = wk_task_wait(e->task, &e->answer);
     if (rc == WKIM_OK)
         rc = im_erasure_decode(&u->state, wk_buf_slice(&e->answer));
     return rc == WKIM_OK ? eraser_set_position(u, u->state.position) : rc;
@@ -230,7 +225,7 @@ static int eraser_admit(struct wk_eraser *e)
         if (rc == WKIM_OK && u->state.finished_ms) /* This replica was behind. */
             eraser_drop_newest(e);
         else if (rc == WKIM_OK)
-            rc = eraser_sign_out(&e->task, wk_buf_slice(&u->uid));
+            rc = eraser_sign_out(e->task, wk_buf_slice(&u->uid));
     }
     return rc;
 }
@@ -291,21 +286,21 @@ static int eraser_delete(struct wk_eraser *e, struct erasing *u, uint32_t slot,
             continue;
         }
         wk_buf_bytes(&in, request.p, request.n);
-        wk_task_send(&e->task, op, slot, &in);
+        wk_task_send(e->task, op, slot, &in);
         u->state.messages += op == IM_DROP;
         u->state.memberships += op == IM_LIST_CHANGE || op == IM_SOURCE_SET;
-        if (e->task.pending == CALLS_AT_ONCE)
-            rc = wk_task_wait(&e->task, NULL);
+        if (e->task->pending == CALLS_AT_ONCE)
+            rc = wk_task_wait(e->task, NULL);
     }
     if (rc == WKIM_OK)
-        rc = wk_task_wait(&e->task, NULL);
+        rc = wk_task_wait(e->task, NULL);
     return commands->bad || !u ? WKIM_EPROTO : rc;
 }
 
 /* Moves the tasks of a step to where it has ended.  The last stage is saved with the files. */
 static int eraser_advance(struct wk_eraser *e, wkim_slice position, bool has_found)
 {
-    struct wk_task *t = &e->task;
+    struct wk_task *t = e->task;
     const uint32_t slots = wk_cluster_slot_count(t->node->cluster);
     const uint32_t level = wkim_node_level(t->node);
 
@@ -326,7 +321,7 @@ static int eraser_advance(struct wk_eraser *e, wkim_slice position, bool has_fou
 
 static int eraser_step(struct wk_eraser *e, struct erasing *first)
 {
-    struct wk_task *t = &e->task;
+    struct wk_task *t = e->task;
     const struct im_erasure *s = &first->state;
     const wkim_slice uid = wk_buf_slice(&first->uid);
     const uint32_t slots = wk_cluster_slot_count(t->node->cluster);
@@ -384,26 +379,28 @@ static int eraser_remove_all_rows(struct wk_eraser *e)
 }
 
 /* Files come last, so that a folder in trouble does not keep the user's messages. */
-static int eraser_finish(struct wk_eraser *e, struct erasing *u)
+static int eraser_finish(struct wk_eraser *e, struct erasing *u, struct wk_job_step *step,
+                         bool *stops_all)
 {
-    struct wk_task *t = &e->task;
+    struct wk_task *t = e->task;
     char prefix[WKIM_FILE_PREFIX_BYTES];
 
     WK_ASSERT(u->has_no_rows);
     wkim_file_prefix(wk_buf_slice(&u->uid), prefix);
-    int rc = eraser_is_in_charge(t->node) ? wk_file_deleter_erase(t, prefix) : WKIM_ENOTFOUND;
+    int rc = wk_file_deleter_erase(step, prefix, stops_all);
     if (rc != WKIM_OK)
         return rc;
     u->state.finished_ms = wk_clock_wall_ms(t->node->clock);
     wk_task_note(t, eraser_save(t->node, wk_buf_slice(&u->uid), &u->state, t->queue));
     rc = wk_task_wait(t, NULL);
+    *stops_all = rc != WKIM_OK;
     if (rc == WKIM_OK)
         wk_log(&t->node->log, WK_LOG_INFO, "node", "user_erased", "messages=%llu memberships=%llu",
                (unsigned long long)u->state.messages, (unsigned long long)u->state.memberships);
     return rc;
 }
 
-/* ---- the eraser's thread --------------------------------------------------------------------- */
+/* ---- the job --------------------------------------------------------------------------------- */
 
 static bool eraser_get_awaiting_restore(const wkim_node *n, struct im_restore_state *out)
 {
@@ -432,7 +429,7 @@ static int eraser_set_restore(struct wk_task *t, const struct im_restore_state *
  * them may have ended before it told the other slots. */
 static int eraser_end_restore(struct wk_eraser *e, struct im_restore_state *restore)
 {
-    struct wk_task *t = &e->task;
+    struct wk_task *t = e->task;
     const uint32_t slots = wk_cluster_slot_count(t->node->cluster);
     int rc = eraser_set_restore(t, restore, 1, slots);
 
@@ -446,111 +443,104 @@ static int eraser_end_restore(struct wk_eraser *e, struct im_restore_state *rest
     return rc == WKIM_OK ? eraser_set_restore(t, restore, 0, 1) : rc;
 }
 
-static int eraser_work(struct wk_eraser *e)
+/* Finishes the tasks of the batch, and returns the last failure. */
+static int eraser_finish_batch(struct wk_eraser *e, struct wk_job_step *step, bool *stops_all)
 {
+    int failure = WKIM_OK;
+
+    for (size_t i = 0; i < e->n_batch && !*stops_all && eraser_is_in_charge(e->node); i++) {
+        const int rc = eraser_finish(e, &e->batch[i], step, stops_all);
+
+        if (rc != WKIM_OK)
+            failure = rc;
+    }
+    return failure;
+}
+
+/* Goes through the queue: all of it for a retry, and otherwise the new tasks.  Files may wait for
+ * an hour, or for the operator, and the messages of later users must not. */
+static int eraser_run(void *eraser, struct wk_job_step *step)
+{
+    struct wk_eraser *e = eraser;
     struct im_restore_state restore;
-    int rc = WKIM_OK;
+    int rc = eraser_is_in_charge(e->node) ? WKIM_OK : WKIM_ENOTFOUND, of_files = WKIM_OK;
+    bool files_wait = false;
 
-    if (!eraser_is_in_charge(e->task.node))
-        return WKIM_ENOTFOUND;
-    if (eraser_get_awaiting_restore(e->task.node, &restore))
+    e->task = step->task;
+    step->problem = WK_JOB_REPORTED_ELSEWHERE; /* A slot that does not serve is. */
+    if (rc == WKIM_OK && eraser_get_awaiting_restore(e->node, &restore))
         rc = eraser_end_restore(e, &restore);
-    wk_buf_clear(&e->queue_at);
-    if (rc == WKIM_OK)
-        rc = eraser_remove_rows(e);
-    if (rc == WKIM_OK && !e->n_batch)
-        return WKIM_ENOTFOUND;
-    for (size_t i = 0; rc == WKIM_OK && i < e->n_batch; i++)
-        rc = eraser_finish(e, &e->batch[i]);
-    /* Files may wait for an hour, or for the operator.  The messages of later users must not. */
-    if (rc == WKIM_EAGAIN && wk_file_owner_holds_back(e->task.node)) {
-        (void)eraser_remove_all_rows(e);
-        (void)wk_task_sleep(&e->task, FILES_RETRY_MS);
+    wk_buf_fini(&e->queue_at);
+    if (!step->turn.retries)
+        wk_buf_bytes(&e->queue_at, e->new_from.p, e->new_from.n);
+    while (rc == WKIM_OK && (rc = eraser_remove_rows(e)) == WKIM_OK && e->n_batch) {
+        const int finished = eraser_finish_batch(e, step, &files_wait);
+
+        if (finished != WKIM_OK)
+            of_files = finished;
     }
-    return rc;
+    eraser_end_batch(e);
+    e->is_stalled = rc != WKIM_OK && rc != WKIM_ENOTFOUND;
+    wk_buf_fini(&e->new_from);
+    if (rc == WKIM_OK && (of_files != WKIM_OK || !step->turn.retries))
+        wk_buf_bytes(&e->new_from, e->queue_at.p, e->queue_at.n);
+    if (!e->is_stalled)
+        return of_files;
+    const bool is_damaged = rc == WKIM_ECORRUPT || rc == WKIM_EIO || rc == WKIM_EPROTO;
+
+    step->problem = is_damaged ? WK_PROBLEM_JOB_DELAYED : WK_JOB_REPORTED_ELSEWHERE;
+    return wk_fail(&step->failure, rc, "after %u slots: %s", e->slots_done, wkim_strerror(rc));
 }
 
-static void *eraser_run(void *arg)
-{
-    struct wk_eraser *e = arg;
-    const struct wk_log *log = &e->task.node->log;
-    uint64_t warn_at_ms = 0;
-
-    (void)pthread_setname_np(pthread_self(), "wk-erase");
-    for (int rc = WKIM_OK;
-         rc != WKIM_ENOTFOUND && wk_task_sleep(&e->task, rc == WKIM_OK ? 0 : RETRY_MS);) {
-        rc = eraser_work(e);
-        if (rc != WKIM_OK && rc != WKIM_ENOTFOUND && rc != WKIM_ESTOPPED &&
-            wk_now_ms() >= warn_at_ms) {
-            wk_log(log, WK_LOG_WARN, "node", "erasure_delayed", "code=%s slots_done=%u",
-                   wkim_err_name(rc), e->slots_done);
-            warn_at_ms = wk_now_ms() + WARN_MS;
-        }
-    }
-    e->working = false;
-    return NULL;
-}
-
-static bool eraser_has_work(const wkim_node *n)
+static bool eraser_has_task_from(const wkim_node *n, wkim_slice key)
 {
     struct wk_buf from = WK_BUF_INIT, uid = WK_BUF_INIT;
 
-    if (!n->started || !eraser_is_in_charge(n))
-        return false;
-    if (wk_eraser_is_awaited(n))
-        return true;
-    const bool has_work = im_erasure_next(n->store, &from, &uid) != WKIM_ENOTFOUND;
+    wk_buf_bytes(&from, key.p, key.n);
+    const bool has_task = im_erasure_next(n->store, &from, &uid) != WKIM_ENOTFOUND;
 
     wk_buf_fini(&from);
     wk_buf_fini(&uid);
-    return has_work;
+    return has_task;
 }
 
-void wk_eraser_look(void *eraser)
+static enum wk_job_work eraser_poll(void *eraser, bool is_idle)
+{
+    struct wk_eraser *e = eraser;
+    const wkim_node *n = e->node;
+
+    if (!is_idle)
+        return WK_JOB_HAS_OLD;
+    const bool is_awaited = wk_eraser_is_awaited(n);
+
+    if (!eraser_is_in_charge(n) || !(is_awaited || eraser_has_task_from(n, WK_LIT("")))) {
+        wk_buf_fini(&e->new_from);
+        e->is_stalled = false;
+        return WK_JOB_HAS_NONE;
+    }
+    const bool has_new = is_awaited || eraser_has_task_from(n, wk_buf_slice(&e->new_from));
+
+    return has_new && !e->is_stalled ? WK_JOB_HAS_NEW : WK_JOB_HAS_OLD;
+}
+
+static void eraser_free(void *eraser)
 {
     struct wk_eraser *e = eraser;
 
-    if (e->working || !eraser_has_work(e->node))
-        return;
-    pthread_mutex_lock(&e->lock);
-    if (!e->stopped) {
-        wk_task_stop(&e->task);
-        e->working = true;
-        if (wk_task_start(&e->task, e->node, eraser_run, e) != WKIM_OK)
-            e->working = false; /* the next look tries again */
-    }
-    pthread_mutex_unlock(&e->lock);
-}
-
-struct wk_eraser *wk_eraser_new(wkim_node *n)
-{
-    struct wk_eraser *e = wk_calloc(1, sizeof(*e));
-
-    if (e) {
-        e->node = n;
-        pthread_mutex_init(&e->lock, NULL);
-    }
-    return e;
-}
-
-void wk_eraser_stop(struct wk_eraser *e)
-{
-    if (!e)
-        return;
-    pthread_mutex_lock(&e->lock);
-    e->stopped = true;
-    wk_task_stop(&e->task);
-    pthread_mutex_unlock(&e->lock);
-}
-
-void wk_eraser_free(struct wk_eraser *e)
-{
-    if (!e)
-        return;
-    wk_eraser_stop(e);
-    pthread_mutex_destroy(&e->lock);
-    eraser_end_batch(e);
     wk_buf_fini(&e->queue_at);
+    wk_buf_fini(&e->new_from);
     wk_buf_fini(&e->answer);
     wk_free(e);
+}
+
+int wk_eraser_add(wkim_node *n)
+{
+    static const struct wk_job_calls calls = { eraser_run, eraser_poll, eraser_free };
+    struct wk_eraser *e = wk_calloc(1, sizeof(*e));
+
+    if (!e)
+        return WKIM_ENOMEM;
+    e->node = n;
+    wk_job_add(n, WK_JOB_ERASURE, &calls, e);
+    return WKIM_OK;
 }

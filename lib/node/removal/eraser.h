@@ -3,13 +3,7 @@
 #define WK_NODE_REMOVAL_ERASER_H
 #include <wkim/node.h>
 
-struct wk_eraser;
-
-struct wk_eraser *wk_eraser_new(wkim_node *n); /* NULL: no memory */
-/* Starts the eraser's thread if an erasure waits for this node.  The thread ends with that work. */
-void wk_eraser_look(void *eraser);
-void wk_eraser_stop(struct wk_eraser *e); /* before the node refuses calls; NULL is allowed */
-void wk_eraser_free(struct wk_eraser *e); /* once nobody looks any more; NULL is allowed */
+int wk_eraser_add(wkim_node *n); /* Adds the job.  WKIM_OK or WKIM_ENOMEM */
 
 /* wkim_user_erase, recorded in the audit log with this actor and address.  A NULL actor records
  * nothing: the caller has its own entry. */

@@ -1,15 +1,22 @@
 #include "node/removal/scrub.h"
 #include "im/event/requests.h"
+#include "node/jobs/runner.h"
 #include "node/reply.h"
-#include "node/task.h"
 #include <stdio.h>
 
-#define POLL_MS 100
 #define RELEASE_MS 3000 /* how long lagging replicas get before the log drops what they lack */
 #define WAIT_MS 120000  /* for each condition */
 
+/* Each of the first two is done for one slot after the other. */
+enum scrub_phase { STREAMS, CATCH_UP, LOG, TABLES, DONE };
+
 struct wk_scrub {
-    struct wk_task task;
+    struct wk_task *task; /* of the step */
+    enum scrub_phase phase;
+    uint32_t slot;
+    uint64_t wanted; /* the index that the slot's replica must have applied */
+    uint64_t release_at_ms;
+    bool must_wait; /* The last step has failed only because a condition does not hold yet. */
     uint64_t started_ms;
     _Atomic uint64_t finished_ms; /* publishes `error` */
     wkim_error error;
@@ -18,11 +25,6 @@ struct wk_scrub {
     wkim_queue *queue; /* counted */
     wkim_reply *reply; /* NULL once it is in the queue */
 };
-
-static bool scrub_pause(struct wk_scrub *s, uint64_t since_ms)
-{
-    return wk_task_sleep(&s->task, POLL_MS) && wk_now_ms() - since_ms < WAIT_MS;
-}
 
 static int scrub_found(void *arg, wkim_slice uid)
 {
@@ -54,58 +56,72 @@ static int scrub_streams(struct wk_scrub *s, uint32_t slot, bool chunks)
         struct wk_buf in = WK_BUF_INIT, purge = WK_BUF_INIT;
 
         im_event_sweep_encode(&in, &(struct im_event_sweep){ .chunks = chunks, .from = step.from });
-        wk_task_send(&s->task, IM_EVENT_SWEEP, slot, &in);
-        rc = wk_task_wait(&s->task, &answer);
+        wk_task_send(s->task, IM_EVENT_SWEEP, slot, &in);
+        rc = wk_task_wait(s->task, &answer);
         if (rc == WKIM_OK)
             rc = im_event_sweep_decode(&step, wk_buf_slice(&answer));
         if (rc == WKIM_OK && step.purge_request.n) {
             wk_buf_bytes(&purge, step.purge_request.p, step.purge_request.n);
-            wk_task_send(&s->task, IM_EVENTS_PURGE, slot, &purge);
-            rc = wk_task_wait(&s->task, NULL);
+            wk_task_send(s->task, IM_EVENTS_PURGE, slot, &purge);
+            rc = wk_task_wait(s->task, NULL);
         }
     } while (rc == WKIM_OK && step.from.n);
     wk_buf_fini(&answer);
     return rc == WKIM_OK ? rc : wk_fail(&s->error, rc, "slot %u: %s", slot, wkim_strerror(rc));
 }
 
-/* A follower may not have applied the deletions yet. */
-static int scrub_catch_up(struct wk_scrub *s, uint32_t slot)
+static int scrub_ask_leader(struct wk_scrub *s, uint32_t slot)
 {
     struct wk_buf in = WK_BUF_INIT, row = WK_BUF_INIT;
-    const uint64_t since_ms = wk_now_ms();
-    struct wk_slot_look own;
 
-    wk_task_send(&s->task, IM_APPLIED_GET, slot, &in);
-    const int rc = wk_task_wait(&s->task, &row);
+    wk_task_send(s->task, IM_APPLIED_GET, slot, &in);
+    const int rc = wk_task_wait(s->task, &row);
     struct wk_cursor c = wk_cursor(wk_buf_slice(&row));
     (void)wk_cursor_str(&c);
-    const uint64_t wanted = wk_cursor_u64(&c);
+    s->wanted = wk_cursor_u64(&c);
     wk_buf_fini(&row);
-    if (rc != WKIM_OK)
-        return wk_fail(&s->error, rc, "slot %u: %s", slot, wkim_strerror(rc));
-    do {
-        wk_cluster_look(s->task.node->cluster, slot, &own);
-        if (own.applied >= wanted || (!own.applied && !scrub_has_rows(s->task.node->store, slot)))
-            return WKIM_OK;
-    } while (scrub_pause(s, since_ms));
-    return wk_fail(&s->error, WKIM_ETIMEOUT, "this replica of slot %u lags behind its leader",
-                   slot);
+    return rc == WKIM_OK ? rc : wk_fail(&s->error, rc, "slot %u: %s", slot, wkim_strerror(rc));
+}
+
+static int scrub_slot(struct wk_scrub *s)
+{
+    int rc = scrub_streams(s, s->slot, false);
+
+    if (rc == WKIM_OK)
+        rc = scrub_streams(s, s->slot, true);
+    s->phase = CATCH_UP;
+    return rc == WKIM_OK ? scrub_ask_leader(s, s->slot) : rc;
+}
+
+/* A follower may not have applied the deletions yet. */
+static int scrub_catch_up(struct wk_scrub *s)
+{
+    const wkim_node *n = s->task->node;
+    struct wk_slot_look own;
+
+    wk_cluster_look(n->cluster, s->slot, &own);
+    s->must_wait = own.applied < s->wanted && (own.applied || scrub_has_rows(n->store, s->slot));
+    if (s->must_wait)
+        return wk_fail(&s->error, WKIM_ETIMEOUT, "this replica of slot %u lags behind its leader",
+                       s->slot);
+    s->phase = ++s->slot < wk_cluster_slot_count(n->cluster) ? STREAMS : LOG;
+    if (s->phase == LOG)
+        wk_cluster_log_scrub(n->cluster);
+    return WKIM_OK;
 }
 
 static int scrub_log(struct wk_scrub *s)
 {
-    struct wk_cluster *cluster = s->task.node->cluster;
-    const uint64_t since_ms = wk_now_ms();
-    uint64_t release_at_ms = 0;
+    const wkim_node *n = s->task->node;
 
-    wk_cluster_log_scrub(cluster);
-    while (scrub_pause(s, since_ms)) {
-        if (wk_cluster_log_scrubbed(cluster))
-            return WKIM_OK;
-        if (wk_now_ms() >= release_at_ms) {
-            wk_cluster_log_release(cluster);
-            release_at_ms = wk_now_ms() + RELEASE_MS;
-        }
+    s->must_wait = !wk_cluster_log_scrubbed(n->cluster);
+    if (!s->must_wait) {
+        s->phase = TABLES;
+        return WKIM_OK;
+    }
+    if (wk_node_now_ms(n) >= s->release_at_ms) {
+        wk_cluster_log_release(n->cluster);
+        s->release_at_ms = wk_node_now_ms(n) + RELEASE_MS;
     }
     return wk_fail(&s->error, WKIM_ETIMEOUT,
                    "old log segments are still needed: a slot is being copied or is in trouble");
@@ -114,57 +130,74 @@ static int scrub_log(struct wk_scrub *s)
 /* Compaction keeps the rows that an open snapshot can see. */
 static int scrub_tables(struct wk_scrub *s)
 {
-    struct wk_store *store = s->task.node->store;
-    const uint64_t since_ms = wk_now_ms();
+    struct wk_store *store = s->task->node->store;
     struct wk_store_stats stats;
 
-    do {
-        wk_store_stats(store, &stats);
-        if (!stats.snapshots)
-            return wk_store_compact(store, &s->task.stop, &s->error);
-    } while (scrub_pause(s, since_ms));
-    return wk_fail(&s->error, WKIM_EBUSY,
-                   "a backup or a copy of a slot still reads the old tables");
+    wk_store_stats(store, &stats);
+    s->must_wait = stats.snapshots != 0;
+    if (s->must_wait)
+        return wk_fail(&s->error, WKIM_EBUSY,
+                       "a backup or a copy of a slot still reads the old tables");
+    const int rc = wk_store_compact(store, &s->task->stop, &s->error);
+
+    s->phase = DONE;
+    return rc == WKIM_OK && s->last_step ? s->last_step(s->user, &s->error) : rc;
 }
 
-static void *scrub_run(void *arg)
+/* Another thread may free the scrub as soon as finished_ms is set. */
+static void scrub_finish(const wkim_node *n, struct wk_scrub *s, int rc)
 {
-    struct wk_scrub *s = arg;
-    const struct wkim_node *n = s->task.node;
-    int rc = WKIM_OK;
+    wkim_queue *queue = wk_queue_ref(s->queue);
+    wkim_reply *reply = s->reply;
 
-    (void)pthread_setname_np(pthread_self(), "wk-scrub");
-    for (uint32_t slot = 0; rc == WKIM_OK && slot < wk_cluster_slot_count(n->cluster); slot++) {
-        for (int i = 0; rc == WKIM_OK && i < 2; i++)
-            rc = scrub_streams(s, slot, i == 1);
-        if (rc == WKIM_OK)
-            rc = scrub_catch_up(s, slot);
-    }
-    if (rc == WKIM_OK)
-        rc = scrub_log(s);
-    if (rc == WKIM_OK)
-        rc = scrub_tables(s);
-    if (rc == WKIM_OK && s->last_step)
-        rc = s->last_step(s->user, &s->error);
-    if (rc != WKIM_OK && s->task.stop)
-        rc = wk_fail(&s->error, WKIM_ESTOPPED, "the node stopped before the scrub was done");
     s->error.code = rc;
     wk_log(&n->log, rc == WKIM_OK ? WK_LOG_INFO : WK_LOG_WARN, "node", "scrub_ended", "code=%s",
            wkim_err_name(rc));
-    wk_reply_result(s->reply, rc, 0);
+    wk_reply_result(reply, rc, 0);
     if (rc != WKIM_OK)
-        (void)snprintf(s->reply->text, sizeof(s->reply->text), "%s", s->error.text);
-    s->finished_ms = wk_wall_ms();
-    wk_queue_put(s->queue, s->reply);
+        (void)snprintf(reply->text, sizeof(reply->text), "%s", s->error.text);
     s->reply = NULL;
-    return NULL;
+    s->finished_ms = wk_clock_wall_ms(n->clock);
+    wk_queue_put(queue, reply);
+    wk_queue_unref(queue);
+}
+
+/* Does one phase.  One that has to wait fails, so the runner repeats it. */
+static int scrub_step(void *node, struct wk_job_step *step)
+{
+    static int (*const phases[DONE])(struct wk_scrub *) = { [STREAMS] = scrub_slot,
+                                                            [CATCH_UP] = scrub_catch_up,
+                                                            [LOG] = scrub_log,
+                                                            [TABLES] = scrub_tables };
+    wkim_node *n = node;
+
+    pthread_mutex_lock(&n->api_lock);
+    struct wk_scrub *s = n->scrubs.latest->finished_ms ? NULL : n->scrubs.latest;
+    pthread_mutex_unlock(&n->api_lock);
+    if (!s)
+        return WKIM_OK;
+    s->task = step->task;
+    s->must_wait = false;
+    s->error = (wkim_error){ 0 };
+    const int rc = phases[s->phase](s);
+
+    if (rc != WKIM_OK && step->task->stop)
+        return rc; /* wk_scrub_stop answers. */
+    if (s->must_wait && step->turn.failing_ms < WAIT_MS) {
+        step->failure = s->error;
+        return rc;
+    }
+    if (rc == WKIM_OK && s->phase != DONE)
+        step->outcome.again_ms = 0;
+    else
+        scrub_finish(n, s, rc);
+    return WKIM_OK;
 }
 
 static void scrub_free(struct wk_scrub *s)
 {
     if (!s)
         return;
-    wk_task_stop(&s->task);
     wkim_reply_free(s->reply);
     wk_queue_unref(s->queue);
     wk_free(s);
@@ -173,6 +206,7 @@ static void scrub_free(struct wk_scrub *s)
 /* Starts *s, and swaps it for the previous scrub.  Under api_lock. */
 static int scrub_begin(wkim_node *n, struct wk_scrub **s)
 {
+    static const struct wk_job_calls calls = { .step = scrub_step };
     struct wk_scrub *previous = n->scrubs.latest;
 
     if (n->scrubs.stopped)
@@ -182,9 +216,12 @@ static int scrub_begin(wkim_node *n, struct wk_scrub **s)
                                      "repeat this afterwards");
     (*s)->last_step = n->scrubs.last_step;
     (*s)->user = n->scrubs.user;
-    if (!(*s)->reply || wk_task_start(&(*s)->task, n, scrub_run, *s) != WKIM_OK)
-        return wk_refuse(WKIM_ENOMEM, "no memory or no thread");
+    if (!(*s)->reply)
+        return wk_refuse(WKIM_ENOMEM, "%s", wkim_strerror(WKIM_ENOMEM));
+    if (!previous)
+        wk_job_add(n, WK_JOB_SCRUB, &calls, n);
     n->scrubs.latest = *s;
+    wk_job_wake(n, WK_JOB_SCRUB);
     *s = previous;
     return WKIM_OK;
 }
@@ -200,7 +237,7 @@ int wkim_node_scrub(wkim_node *n, wkim_queue *q, uint64_t tag)
     struct wk_scrub *s = wk_calloc(1, sizeof(*s));
     if (!s)
         return wk_refuse(WKIM_ENOMEM, "%s", wkim_strerror(WKIM_ENOMEM));
-    s->started_ms = wk_wall_ms();
+    s->started_ms = wk_clock_wall_ms(n->clock);
     s->queue = wk_queue_ref(q);
     s->reply = wk_reply_new(WKIM_REPLY_CALL, tag);
     pthread_mutex_lock(&n->api_lock);
@@ -236,9 +273,13 @@ struct wk_scrub_status wk_scrub_status(wkim_node *n)
 
 void wk_scrub_stop(wkim_node *n)
 {
+    wk_job_end(n, WK_JOB_SCRUB);
     pthread_mutex_lock(&n->api_lock);
     struct wk_scrub *s = n->scrubs.latest;
     n->scrubs = (struct wk_scrubs){ .stopped = true };
     pthread_mutex_unlock(&n->api_lock);
+    if (s && !s->finished_ms)
+        scrub_finish(
+            n, s, wk_fail(&s->error, WKIM_ESTOPPED, "the node stopped before the scrub was done"));
     scrub_free(s);
 }

@@ -12,7 +12,7 @@ struct wk_scrub_status {
     wkim_error error;
 };
 
-/* Scrubs the caller's own files.  Runs last, on the scrub's thread. */
+/* Scrubs the caller's own files.  Runs last, on the thread of the scrub's job. */
 typedef int (*wk_scrub_fn)(void *user, wkim_error *err);
 
 struct wk_scrubs {

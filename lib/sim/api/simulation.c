@@ -3,6 +3,8 @@
 #include <wkim/sys/sim.h>
 #include "config/config.h"
 #include "node/node.h"
+#include "sim/api/bucket.h"
+#include "sim/api/threads.h"
 
 #define SYNC_US 1000
 #define BOOT_MS 125               /* ids of messages and connections need time between two starts */
@@ -13,6 +15,7 @@ struct machine {
     struct wk_sim_host host;
     struct wk_node_world world;
     struct wk_transport transport;
+    struct wk_sim_threads threads;
     struct wkim_sim *sim;
     wkim_node *node; /* NULL: none */
     int crash;       /* 0, WKIM_SIM_KILL or WKIM_SIM_POWER_CUT */
@@ -22,6 +25,7 @@ struct wkim_sim {
     struct wk_sim_time time;
     struct wk_rng rng;
     struct wk_sim_net *net;
+    struct wk_sim_bucket bucket;
     uint32_t count;
     struct machine machines[WK_SIM_HOSTS_MAX];
 };
@@ -83,6 +87,30 @@ static void simulation_freed(void *user)
     wk_sim_store_refuse_flushes(m->host.store, WKIM_OK);
     m->node = NULL;
     m->crash = 0;
+}
+
+static void *simulation_start_thread(void *user, void *(*run)(void *), void *arg)
+{
+    return wk_sim_thread_start(&((struct machine *)user)->threads, run, arg);
+}
+
+static void simulation_polled(struct wk_sim_host *h, struct wk_shard *s)
+{
+    (void)s;
+    wk_sim_threads_poll(&WK_CONTAINER(h, struct machine, host)->threads);
+}
+
+static const struct wk_task_threads threads = { simulation_start_thread, wk_sim_thread_wait,
+                                                wk_sim_thread_wake, wk_sim_thread_join };
+
+struct wk_sim_bucket *wk_sim_bucket(wkim_sim *s)
+{
+    return &s->bucket;
+}
+
+struct wk_sim_bucket *wk_sim_bucket_of_node(const wkim_node *n)
+{
+    return wk_sim_bucket(((struct machine *)n->world->user)->sim);
 }
 
 /* ---- faults ---------------------------------------------------------------------------------- */
@@ -212,6 +240,9 @@ static struct wk_sim_host *simulation_add_host(wkim_sim *s)
     h->clock_us = (1 + wk_rng_below(&h->rng, 1000)) * WK_SIM_S;
     h->wall_ms = WALL_AHEAD_MS;
     h->sync_us = h->read_us = SYNC_US;
+    h->polled = simulation_polled;
+    m->threads.host = h;
+    wk_list_init(&m->threads.all);
     m->sim = s;
     m->transport = wk_sim_net_transport(h);
     m->world = (struct wk_node_world){ .store = wk_sim_store_of(h->store),
@@ -220,6 +251,8 @@ static struct wk_sim_host *simulation_add_host(wkim_sim *s)
                                        .sleep = simulation_sleep,
                                        .stopped = simulation_stopped,
                                        .freed = simulation_freed,
+                                       .threads = &threads,
+                                       .bucket = &wk_sim_bucket_calls,
                                        .user = m };
     return h;
 }
@@ -254,6 +287,7 @@ void wkim_sim_free(wkim_sim *s)
     }
     wk_timers_fini(&s->time.timers);
     wk_sim_net_free(s->net);
+    wk_buf_fini(&s->bucket.ids);
     for (uint32_t i = 0; i < s->count; i++)
         wk_sim_host_fini(&s->machines[i].host);
     wk_free(s);

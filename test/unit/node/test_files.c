@@ -5,7 +5,9 @@
 #include <unistd.h>
 
 #include "im/files/file_links.h"
-#include "node/node.h"
+#include "node/files/check.h"
+#include "node/files/owner.h"
+#include "node/jobs/runner.h"
 
 #define ROOM text("room"), WKIM_CHANNEL_GROUP
 
@@ -17,6 +19,11 @@ struct id {
     char text[WKIM_FILE_ID_BYTES];
 };
 
+static void start(void)
+{
+    node_start(&t, (const char *[]){ "files.dir", folder, "files.deleteAfter", "1s", NULL });
+}
+
 static int setup(void **state)
 {
     const wkim_slice members[] = { text("ann"), text("bob") };
@@ -24,7 +31,7 @@ static int setup(void **state)
 
     tmpdir_new(&t.dir);
     tmpdir_path(&t.dir, folder, sizeof(folder), "files");
-    node_start(&t, (const char *[]){ "files.dir", folder, "files.deleteAfter", "1s", NULL });
+    start();
     assert_int_equal(wkim_channel_list_change(t.n, WKIM_LIST_SUBSCRIBER, WKIM_LIST_OP_ADD, ROOM,
                                               members, 2, t.q, 0),
                      WKIM_OK);
@@ -216,6 +223,54 @@ static void a_live_message_keeps_its_file_whatever_the_record_says(void **state)
         read_as("bob", &unsent) + read_as("bob", &miscounted) + read_as("bob", &undone), 15);
 }
 
+/* Waits until the check has had a whole step as the folder's owner. */
+static void await_check(void)
+{
+    uint64_t steps = UINT64_MAX;
+
+    for (int i = 0; wk_job_status(t.n, WK_JOB_FILE_CHECK).steps < steps; i++) {
+        assert_true(i < 6000);
+        if (steps == UINT64_MAX && wk_file_ownership(t.n).state == WK_CLAIM_OWNER)
+            steps = wk_job_status(t.n, WK_JOB_FILE_CHECK).steps + 2;
+        wk_job_wake(t.n, WK_JOB_FILE_CHECK);
+        usleep(10000);
+    }
+}
+
+/* None of the files is there, so the node would call any that it looks for lost. */
+static void a_start_does_not_look_for_each_file(void **state)
+{
+    const struct im_file carried = {
+        .format = IM_FILE_FORMAT, .key = room, .state = IM_FILE_CARRIED, .bytes = 5
+    };
+    struct wk_buf row = WK_BUF_INIT;
+    struct wk_txn *txn;
+    struct id id;
+    (void)state;
+
+    await_check();
+    im_file_encode(&row, &carried);
+    assert_int_equal(wk_txn_new(&txn, t.n->store), WKIM_OK);
+    for (unsigned i = 0; i < 100000; i++) {
+        (void)snprintf(id.text, sizeof(id.text), A "/" B "/%032x", i);
+        wk_row_put(txn, wk_api_slot(t.n, room.id), IM_TABLE_FILE, text(id.text),
+                   wk_buf_slice(&row));
+    }
+    assert_int_equal(wk_txn_commit(txn, NULL), WKIM_OK);
+    wk_txn_free(txn);
+    wk_buf_fini(&row);
+    node_stop(&t);
+    start();
+    await_check();
+    assert_int_equal(wk_file_check_losses(t.n).files, 0);
+
+    /* A restore of lost files needs a list that is up to date. */
+    assert_int_equal(wk_file_check_vouch(t.n), WKIM_EAGAIN);
+    for (int i = 0; i < 6000 && !wk_file_check_losses(t.n).files; i++)
+        usleep(10000);
+    assert_true(wk_file_check_losses(t.n).files > 0);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -226,6 +281,7 @@ int main(void)
                                         setup, teardown),
         cmocka_unit_test_setup_teardown(a_live_message_keeps_its_file_whatever_the_record_says,
                                         setup, teardown),
+        cmocka_unit_test_setup_teardown(a_start_does_not_look_for_each_file, setup, teardown),
     };
 
     return cmocka_run_group_tests(tests, NULL, NULL);

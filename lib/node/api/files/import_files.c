@@ -203,10 +203,10 @@ static int files_open_folder(struct importing *i, wkim_error *err)
 {
     struct wk_file_dir *dir = i->node->file_dir;
     char key[WK_FILE_KEY_CHARS + 1];
-    const int rc = wk_file_dir_start(i->node, err);
 
+    wk_file_dir_start(i->node);
     i->opens_folder = false;
-    for (int s = 0; rc == WKIM_OK && wk_file_dir_key(dir, key) != WKIM_OK; s++) {
+    for (int s = 0; wk_file_dir_key(dir, key) != WKIM_OK; s++) {
         const struct wk_file_state state = wk_file_dir_state(dir);
 
         if (s == FIRST_LOOK_S || state.trouble > WK_FILES_HUNG)
@@ -214,7 +214,7 @@ static int files_open_folder(struct importing *i, wkim_error *err)
                            wk_file_dir_path(i->node), state.cause);
         sleep(1);
     }
-    return rc;
+    return WKIM_OK;
 }
 
 int import_files_begin(struct importing *i, wkim_error *err)

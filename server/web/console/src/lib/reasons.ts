@@ -69,6 +69,7 @@ const CHINESE: Record<string, ((reason: Reason) => string) | undefined> = {
   rehearsal: (r) => `节点 ${r.node} 属于演练集群，不删除附件，不发送 Webhook 和通知，也不备份`,
   attachments_failing: (r) => `节点 ${r.node} 的附件目录无法读写或没有响应`,
   attachments_backlog: (r) => `节点 ${r.node} 有附件等待删除`,
+  job_delayed: (r) => `节点 ${r.node} 的后台任务 ${r.subject} 持续失败或积压`,
   attachments_lost: (r) => `节点 ${r.node} 发现 ${r.n} 个附件丢失或损坏`,
   backup_failed: (r) => `节点 ${r.node} 最近一次备份失败`,
   backup_of_predecessor: () => '本集群从空数据启动，备份任务保留着前一个集群的最后一个备份',

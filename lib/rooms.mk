@@ -3,7 +3,7 @@
 # A folder without a layer of its own (http/api) belongs to the room above it.
 # A room includes only rooms listed here for it (all of a lower layer) and its own headers.
 ROOMS := base quota crypto raft wal shard peer proto store members bundle foreign loop session cluster backup backup/job control link config \
-	im im/channel im/files im/files/calls im/owner im/records im/user im/conversation im/command im/deliver im/message im/event im/history im/holder im/feed im/update im/group im/import im/search im/push im/erasure im/people im/view im/remind im/machine \
+	im im/channel im/files im/files/calls im/owner im/records im/user im/conversation im/command im/deliver im/message im/event im/history im/holder im/feed im/update im/group im/import im/search im/push im/erasure im/people im/view im/told im/remind im/machine \
 	hook node node/conn node/api node/api/files node/files node/health node/jobs node/settings node/offline \
 	node/backup node/directory node/notify node/peers node/recovery node/removal node/send node/service node/support \
 	net listen sim sim/api \
@@ -46,6 +46,7 @@ LAYER_im/deliver      := 7
 LAYER_im/message      := 8
 LAYER_im/event        := 9
 LAYER_im/history      := 10
+LAYER_im/told         := 9
 LAYER_im/holder       := 9
 LAYER_im/update       := 10
 LAYER_im/push         := 10
@@ -120,7 +121,7 @@ USES_im/deliver      := base shard proto store cluster im im/channel im/owner im
 USES_im/message      := base quota crypto shard proto store cluster im im/files im/channel im/user im/command im/deliver
 USES_im/event        := base shard proto store cluster im im/channel im/deliver im/message
 USES_im/history      := base shard proto store cluster im im/files im/channel im/deliver im/event im/message
-USES_im/push         := base shard proto store cluster im im/channel im/conversation im/user im/deliver im/message im/event
+USES_im/push         := base shard proto store cluster im im/channel im/conversation im/user im/deliver im/message im/event im/told
 USES_im/feed         := base shard proto store cluster im im/channel im/event
 USES_im/holder       := base shard proto store cluster im im/channel im/owner im/user im/deliver
 USES_im/update       := base crypto shard proto store cluster im im/files im/channel im/deliver im/message im/event im/user im/conversation
@@ -130,9 +131,10 @@ USES_im/import       := base shard proto store cluster im im/channel im/user im/
 USES_im/erasure      := base shard proto store cluster im im/files im/channel im/conversation im/event im/user im/message im/history im/update
 USES_im/people       := base crypto shard proto store cluster im im/channel im/conversation im/user im/deliver im/message im/update
 USES_im/view         := base shard proto store cluster im im/channel im/history im/update
-USES_im/remind       := base shard proto store cluster im im/channel im/conversation im/message im/event
+USES_im/told         := base shard proto store cluster im im/channel im/conversation im/message
+USES_im/remind       := base shard proto store cluster im im/channel im/message im/event im/told
 USES_im/machine      := base quota shard proto store cluster im im/files im/channel im/owner im/user im/conversation im/command im/deliver im/message im/push \
-	im/files/calls im/event im/feed im/update im/group im/history im/holder im/import im/records im/erasure im/people im/search im/view im/remind
+	im/files/calls im/event im/feed im/update im/group im/history im/holder im/import im/records im/erasure im/people im/search im/view im/remind im/told
 USES_hook    := base quota shard proto store
 USES_node    := base quota net crypto raft wal shard peer proto store loop session cluster link control members config im im/files im/channel im/message im/event im/feed im/update im/erasure im/import im/remind hook backup
 USES_listen  := base crypto quota proto net node

@@ -87,6 +87,7 @@ struct Reminder : detail::Growing {
     ChannelName channel; // In a person chat, it names the other user.
     uint64_t unread = 0;
     std::vector<Message> messages; // up to five, newest first
+    std::string id{};              // It is the same whenever this reminder arrives again.
 };
 
 using ReminderHook = std::function<void(std::vector<Reminder>, HookAck)>;
@@ -203,7 +204,8 @@ inline Reminder reminder(Json j)
             j["uid"].text(),
             {j["channel_id"].text(), j["channel_type"].number<uint8_t>()},
             j["unread"].number(),
-            each_item(j["messages"], hook_message)};
+            each_item(j["messages"], hook_message),
+            j["id"].text()};
 }
 
 inline void run_hook(const Hooks &hooks, LateHooks &late, Reply reply,

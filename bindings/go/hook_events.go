@@ -89,9 +89,11 @@ type Reminder struct {
 	Channel  Channel // In a person chat, it names the other user.
 	Unread   uint64
 	Messages []*Message // up to five, newest first
+	ID       string     // It is the same whenever this reminder arrives again.
 }
 
 type hookReminder struct {
+	ID          string
 	UID         string
 	ChannelID   string      `json:"channel_id"`
 	ChannelType ChannelType `json:"channel_type"`
@@ -107,7 +109,7 @@ func (n *Node) OnUnread(handler func(context.Context, []Reminder) error) error {
 	return onBatch(n, unreadEvent, func(ctx context.Context, items []hookReminder) error {
 		reminders := make([]Reminder, len(items))
 		for i, item := range items {
-			reminders[i] = Reminder{UID: item.UID, Channel: Channel{ID: item.ChannelID, Type: item.ChannelType}, Unread: item.Unread}
+			reminders[i] = Reminder{ID: item.ID, UID: item.UID, Channel: Channel{ID: item.ChannelID, Type: item.ChannelType}, Unread: item.Unread}
 			for _, m := range item.Messages {
 				reminders[i].Messages = append(reminders[i].Messages, m.message())
 			}

@@ -97,5 +97,5 @@ func TestAHandlerGetsAReminder(t *testing.T) {
 	must(t, s.OnUnread(func(_ context.Context, r []wkim.Reminder) error { reminders <- r[0]; return nil }))
 	id := say(ctx, s.Node, "bob", wkim.Person("ann"), "hello").ID
 	r := receive(t, reminders)
-	same(t, []any{r.UID, r.Channel == wkim.Person("bob"), r.Unread, r.Messages[0].ID == id}, "[ann true 1 true]")
+	same(t, []any{r.UID, r.Channel == wkim.Person("bob"), r.Unread, r.Messages[0].ID == id, len(r.ID)}, "[ann true 1 true 32]")
 }

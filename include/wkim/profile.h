@@ -60,8 +60,8 @@ WKIM_API int wkim_avatar_links(wkim_node *n, const wkim_slice *file_ids, size_t 
                                wkim_queue *q, uint64_t tag);
 
 /* Adds to the user's deny list, or removes from it if `on` is 0; wkim_channel_list_get reads it.
- * Answers WKIM_ETOOBIG beyond WKIM_BLOCKED_MAX.  This call, the next and known_only return
- * WKIM_ECONFIG if a data source supplies the lists. */
+ * Answers WKIM_ETOOBIG beyond WKIM_BLOCKED_MAX, and WKIM_EINVAL for a system account.  This call,
+ * the next and known_only return WKIM_ECONFIG if a data source supplies the lists. */
 WKIM_API int wkim_user_block(wkim_node *n, wkim_slice login_uid, const wkim_slice *uids,
                              size_t n_uids, int on, wkim_queue *q, uint64_t tag);
 /* Answers, as wkim_reply_name and in order, those of uids who are online, have written to login_uid

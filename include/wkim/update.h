@@ -164,6 +164,10 @@ typedef struct wkim_updates {
                              * one, then load the history again */
     int32_t pins_changed;   /* with WKIM_INCLUDE_PINS: read the pinned messages again */
     int32_t reserved;
+    /* One for each receipt: the first message that it covers.  Its user joined after the earlier
+     * ones, and so does not count as their reader. */
+    const uint64_t *first_seqs;
+    size_t n_first_seqs;
 } wkim_updates;
 WKIM_API const wkim_updates *wkim_reply_updates(const wkim_reply *r);
 

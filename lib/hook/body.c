@@ -127,6 +127,7 @@ struct wk_webhook_reminder wk_webhook_reminder_of(wkim_slice item)
 {
     struct wk_webhook_reminder m = { .records = wk_cursor(item) };
 
+    m.id = wk_cursor_str(&m.records);
     m.uid = wk_cursor_str(&m.records);
     m.unread = wk_cursor_varint(&m.records);
     return m;
@@ -141,7 +142,8 @@ static void body_put_reminder(struct wk_buf *b, struct wk_webhook_reminder m, bo
 
     (void)wk_record_decode(&r, wk_cursor_str(&newest));
     wkim_channel_id_read(&id, r.channel_type, r.channel_id);
-    body_put_field(b, "{\"uid\":\"", m.uid);
+    body_put_field(b, "{\"id\":\"", m.id);
+    body_put_field(b, ",\"uid\":\"", m.uid);
     body_put_field(b, ",\"channel_id\":\"",
                    r.channel_type == WKIM_CHANNEL_PERSON ? body_receiver(&id, m.uid) : id.base);
     body_put_number(b, ",\"channel_type\":", r.channel_type);
@@ -217,7 +219,8 @@ static int body_offline(struct wk_webhook_request *q)
     int rc = WKIM_OK;
 
     body_put_message(b, &q->record, q->record.from_uid, body_sent_channel(q), wk_slice(NULL, 0));
-    if (q->compress_above && q->n_items > q->compress_above) {
+    /* The list of a dead letter stays plain, because it is checked again when it is replayed. */
+    if (q->compress_above && q->n_items > q->compress_above && !q->dead) {
         rc = body_put_compressed(b, wk_buf_slice(&q->items));
     } else {
         wk_buf_lit(b, ",\"to_uids\":");

@@ -50,9 +50,9 @@ uint64_t wk_webhook_backoff_ms(uint32_t attempt);
 /* True when `name` is wanted: the list is empty or holds it. */
 bool wk_webhook_focused(const char *const *names, size_t n, int event);
 
-/* An item of msg.unread: str uid, varint unread, and the messages, newest first. */
+/* An item of msg.unread: str id, str uid, varint unread, and the messages, newest first. */
 struct wk_webhook_reminder {
-    wkim_slice uid;
+    wkim_slice id, uid;
     uint64_t unread;
     struct wk_cursor records; /* (str record)* */
 };

@@ -223,6 +223,8 @@ void wk_reply_json_reads(struct wk_jsonbuf *b, const wkim_updates *page)
         wk_jsonbuf_lit(b, "{\"uid\":");
         wk_jsonbuf_str(b, page->receipts[i].uid);
         wk_jsonbuf_lit_u64(b, ",\"message_seq\":\"", page->receipts[i].message_seq);
+        if (page->first_seqs[i] > 1)
+            wk_jsonbuf_lit_u64(b, "\",\"first_seq\":\"", page->first_seqs[i]);
         wk_jsonbuf_lit(b, "\"},");
     }
     wk_jsonbuf_chop(b, ',');

@@ -234,6 +234,7 @@ struct im_slot {
     bool replies;              /* the index is known to be on (channel/thread.c) */
     uint64_t altered_ms;       /* Unix time; no stored message was changed or removed since */
     uint64_t altered_id;       /* nor any that came after this command */
+    uint64_t account_epoch;    /* No user has got a ban or a block in it (told/user.c); 0: none. */
     uint64_t login_no;         /* number of the newest login: term << 32 | count */
     struct wk_list holders;    /* struct im_holder */
     bool holders_known;        /* their rows were read */
@@ -264,7 +265,8 @@ struct im_slot {
     struct wk_timer status_retry;
     bool announces;            /* the command in apply was proposed here */
     struct wk_buf announcements; /* (im_announcement)*, until the round is in the store */
-    struct wk_buf departures;  /* (str uid, key)* of conversations that went or came, likewise */
+    struct wk_buf departures;  /* (str uid, key)* of conversations that went or came, likewise;
+                                * an empty uid stands for all members */
     struct im_hints *hints;    /* update/hint.c; may be NULL */
     struct im_noted *noted;    /* connections of earlier leaders; NULL: none (user/noted.h) */
     bool status_scan;          /* connections of an earlier leader are still to be told of */
@@ -395,6 +397,8 @@ struct im_shard {
     struct im_keeper *keeper;
     struct im_cache *summaries; /* channel/summary.c */
     uint64_t summary_serial;
+    _Atomic uint64_t *unrestricted; /* told/user.c; NULL until msg.offline needs it */
+    uint64_t account_epochs;        /* The slots have begun so many. */
     uint64_t heal_at_ms;        /* The passes of channel/heal.c have used their rate up to then. */
     bool tidying;               /* conversation/account.c */
     struct im_count_round *badges; /* conversation/counts.c: the round that totals may still join */

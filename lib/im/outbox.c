@@ -657,6 +657,12 @@ bool im_outbox_is_repeating(const struct im_slot *is)
     return is->outbox && is->outbox->repeat;
 }
 
+bool im_outbox_is_idle(const struct im_slot *is)
+{
+    return is->outbox && wk_list_empty(&is->outbox->runs) && !is->outbox->repeat &&
+           !is->notices.unsent;
+}
+
 int im_outbox_repeat(struct im_slot *is, wkim_slice effects, uint64_t loss_ms)
 {
     struct wk_row_applied applied;

@@ -52,6 +52,8 @@ void im_effect_add(struct wk_buf *effects, const struct im_effect_spec *e, wkim_
  * this slot's positions may last have gone back.  WKIM_EAGAIN: an earlier list is under way. */
 int im_outbox_repeat(struct im_slot *is, wkim_slice effects, uint64_t loss_ms);
 bool im_outbox_is_repeating(const struct im_slot *is);
+/* On the leader: whether every effect so far has arrived. */
+bool im_outbox_is_idle(const struct im_slot *is);
 
 /* Any command can cause notices, also one that uses both of its rows.  So they are gathered, and
  * written as the row of `cmd`, or with NULL as the last row of their log entry. */

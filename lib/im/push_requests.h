@@ -30,7 +30,9 @@ IM_REQUEST(im_push_select, IM_PUSH_SELECT_FIELDS)
 IM_REQUEST(im_push_select_row, IM_PUSH_SELECT_ROW_FIELDS)
 #define IM_PUSH_ASKS_SOURCE 1 /* the stage of its call while it waits for the data source */
 
-#define IM_PUSH_FILTER_FIELDS(X) X(key, key) X(u64, seq) X(flag, badge) X(bytes, candidates)
+/* listed, from level 10: as in im_remind_readers. */
+#define IM_PUSH_FILTER_FIELDS(X) \
+    X(key, key) X(u64, seq) X(tag1, listed) X(flag, badge) X(bytes, candidates)
 IM_REQUEST(im_push_filter, IM_PUSH_FILTER_FIELDS)
 /* answered: the slot has answered the message's IM_DELIVER. */
 #define IM_PUSH_FILTER_AT_FIELDS(X) X(u64, stored_ms) X(flag, answered) X(bytes, filter)

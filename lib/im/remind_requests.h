@@ -25,10 +25,12 @@ IM_REQUEST(im_remind_check, IM_REMIND_CHECK_FIELDS)
 #define IM_REMIND_CHECK_ANSWER_FIELDS(X) X(str, after) X(flag, partial) X(bytes, reminders)
 IM_REQUEST(im_remind_check_answer, IM_REMIND_CHECK_ANSWER_FIELDS)
 
-/* senders: (str uid)*, at most 64.  uids: (str uid)* */
-#define IM_REMIND_READERS_FIELDS(X) X(key, key) X(varint, seq) X(str, senders) X(bytes, uids)
+/* senders: (str uid)*, at most 64.  uids: (str uid)*.  The tags are from level 10.  outlet: enum
+ * im_outlet.  listed: a user without a conversation is not told. */
+#define IM_REMIND_READERS_FIELDS(X) \
+    X(key, key) X(varint, seq) X(tag1, outlet) X(tag2, listed) X(str, senders) X(bytes, uids)
 IM_REQUEST(im_remind_readers, IM_REMIND_READERS_FIELDS)
-/* A user who has not read up to seq, with their positions as in im_unread_terms.  blocked has a
+/* A user who is told of seq, with their positions as in im_unread_terms.  blocked has a
  * bit for each of the senders. */
 #define IM_REMIND_READER_FIELDS(X) \
     X(uid, uid) X(varint, read) X(varint, forced) X(varint, hidden) X(varint, blocked)

@@ -89,7 +89,7 @@ static void node_read_settings(struct wkim_node *n, const wkim_config *cfg)
     s->retry_on = node_number(cfg, "messageRetry.on");
     s->named_system_sender = node_number(cfg, "proto.namedSystemSender");
     s->easy_sdk = wk_compat(cfg, WK_COMPAT_EASY_SDK);
-    s->quiet_sends = wk_preset(cfg, WK_PRESET_WUKONGIM2);
+    s->quiet_sends = s->backend_sends_read = wk_preset(cfg, WK_PRESET_WUKONGIM2);
     s->fence_ms = node_number(cfg, "cluster.fenceTimeout");
     s->connections_max = node_number(cfg, "limits.maxConnections");
     wk_quota_configure(s->quotas, cfg);

@@ -113,20 +113,110 @@ static int body_update(wkim_node *node, json_t *messages, bool recall_removes)
     return rc;
 }
 
-/* The same for the items of msg.unread.  A reminder goes with its last message. */
+/* Asks who of `uids` is told of the letter's messages.  Free *reread also after an error. */
+static int body_ask_users(wkim_node *node, enum wk_told_of what, const json_t *messages,
+                          const struct wk_buf *uids, struct wk_reread **reread)
+{
+    struct wk_record records[WK_TOLD_MESSAGES_MAX];
+    struct wk_buf channel = WK_BUF_INIT;
+    size_t n = 0;
+
+    /* All messages are of one channel, and only the first one's id is used. */
+    for (; n < json_array_size(messages) && n < WK_TOLD_MESSAGES_MAX; n++) {
+        struct wk_buf unused = WK_BUF_INIT;
+        records[n] = body_record(json_array_get(messages, n), n ? &unused : &channel);
+        wk_buf_fini(&unused);
+    }
+    *reread = channel.oom || uids->oom ? NULL : wk_reread_new(node, 1, true);
+    if (*reread)
+        wk_reread_add_users(*reread, what, records, n, wk_buf_slice(uids));
+    wk_buf_fini(&channel);
+    return *reread ? wk_reread_wait(*reread) : WKIM_ENOMEM;
+}
+
+/* Keeps the messages of which the reminder's user is still told. */
+static int body_recheck_reminder(wkim_node *node, json_t *reminder)
+{
+    json_t *messages = json_object_get(reminder, "messages");
+    struct wk_buf uid = WK_BUF_INIT;
+    struct wk_reread *reread = NULL;
+    struct wk_told_user told;
+    struct wk_cursor users;
+
+    wk_buf_str(&uid, wk_json_member(reminder, "uid"));
+    int rc = body_ask_users(node, WK_TOLD_OF_REMINDER, messages, &uid, &reread);
+    const enum wk_told_state state = rc ? WK_TOLD_UNASKED : wk_reread_users(reread, 0, &users);
+    if (state == WK_TOLD_KNOWN) {
+        (void)wk_told_next(&told, &users);
+        for (size_t i = json_array_size(messages); i > 0; i--) {
+            if (i > WK_TOLD_MESSAGES_MAX || !(told.messages >> (i - 1) & 1))
+                (void)json_array_remove(messages, i - 1);
+        }
+        const size_t named = json_array_size(messages);
+        (void)json_integer_set(json_object_get(reminder, "unread"),
+                               (json_int_t)(told.unread > named ? told.unread : named));
+    } else if (state != WK_TOLD_UNASKED) {
+        rc = WKIM_ENOLEADER;
+    }
+    wk_reread_free(reread);
+    wk_buf_fini(&uid);
+    return rc;
+}
+
+/* Replaces the list of a msg.offline by the users who are told. */
+static int body_set_recipients(json_t *message, struct wk_cursor users)
+{
+    json_t *uids = json_array();
+    struct wk_told_user told;
+    bool ok = json_object_set_new(message, "to_uids", uids) == 0;
+
+    for (struct wk_cursor at = users; ok && wk_told_next(&told, &at);)
+        ok = !json_array_append_new(uids, json_stringn((const char *)told.uid.p, told.uid.n));
+    return ok ? 1 : WKIM_ENOMEM;
+}
+
+/* 1: a msg.offline has lost recipients; without any, it has left the array.  0: it has not. */
+static int body_recheck_offline(wkim_node *node, json_t *messages, uint32_t *items)
+{
+    json_t *message = json_array_get(messages, 0);
+    const json_t *named = json_object_get(message, "to_uids");
+    struct wk_buf uids = WK_BUF_INIT;
+    struct wk_reread *reread = NULL;
+    struct wk_told_user told;
+    struct wk_cursor users = wk_cursor(WK_LIT(""));
+    uint32_t n_told = 0;
+
+    for (size_t i = 0; i < json_array_size(named); i++) {
+        const json_t *uid = json_array_get(named, i);
+        wk_buf_str(&uids, wk_slice(json_string_value(uid), json_string_length(uid)));
+    }
+    int rc = body_ask_users(node, WK_TOLD_OF_OFFLINE, messages, &uids, &reread);
+    const enum wk_told_state state = rc ? WK_TOLD_UNASKED : wk_reread_users(reread, 0, &users);
+    for (struct wk_cursor at = users; wk_told_next(&told, &at);)
+        n_told++;
+    if (state == WK_TOLD_KNOWN && n_told != json_array_size(named)) {
+        *items = n_told;
+        rc = n_told ? body_set_recipients(message, users) : json_array_clear(messages) == 0;
+    } else if (state != WK_TOLD_KNOWN && state != WK_TOLD_UNASKED) {
+        rc = WKIM_ENOLEADER;
+    }
+    wk_reread_free(reread);
+    wk_buf_fini(&uids);
+    return rc;
+}
+
+/* As body_update, for the items of msg.unread.  A reminder goes with its last message. */
 static int body_update_reminders(wkim_node *node, json_t *reminders)
 {
     for (size_t i = json_array_size(reminders); i > 0; i--) {
         json_t *reminder = json_array_get(reminders, i - 1);
         json_t *messages = json_object_get(reminder, "messages");
-        const size_t before = json_array_size(messages);
-        const int rc = body_update(node, messages, true);
+        int rc = body_update(node, messages, true);
 
+        if (rc >= 0 && json_array_size(messages))
+            rc = body_recheck_reminder(node, reminder);
         if (rc < 0)
             return rc;
-        const json_int_t gone = (json_int_t)(before - json_array_size(messages));
-        (void)json_integer_set(json_object_get(reminder, "unread"),
-                               body_number(reminder, "unread") - gone);
         if (!json_array_size(messages))
             (void)json_array_remove(reminders, i - 1);
     }
@@ -156,6 +246,11 @@ int wk_dead_get_current(struct wk_dead *d, wkim_node *node, uint64_t id,
         rc = body_update(node, messages, recall_removes);
     if (rc >= 0 && letter->target == WKIM_HOOK_PUSH)
         rc = body_recheck(node, messages, &letter->items);
+    if (rc >= 0 && json_array_size(json_object_get(json_array_get(messages, 0), "to_uids")) &&
+        wk_reread_judges_offline(node)) {
+        const int changed = body_recheck_offline(node, messages, &letter->items);
+        rc = changed ? changed : rc;
+    }
     if (rc >= 0 && json_object_del(root, STORED_CHANNEL) == 0)
         rc = 1;
     if (rc == 1) {

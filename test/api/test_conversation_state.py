@@ -184,7 +184,7 @@ class Cached(srv.Running, unittest.TestCase):
         self.loud(channel_id="g7")
         self.expect(41)
         self.assertEqual((self.news(since), self.misses()), (["g7"], before))
-        self.bob.send("answer", channel_id="g7")
+        self.bob.send("answer", channel_id="g7", enforce=True)
         self.expect(39)
         self.assertEqual(self.misses(), before + 1)
 
@@ -277,7 +277,7 @@ class Cached(srv.Running, unittest.TestCase):
             (lambda: self.ann.send("quiet", red_dot=0, expire=1), 2),
             (lambda: srv.wait_for(lambda: self.ann.history(limit=1)[0]["message_seq"] == 65), 2),
             (lambda: self.bob.ok("/conversations/setUnread", unread=3), 3),
-            (lambda: self.bob.send("quiet"), 0),
+            (lambda: self.bob.send("quiet", enforce=True), 0),
         ]:
             change()
             self.assertEqual(self.counts(), [unread] * 6)

@@ -45,7 +45,7 @@ class Heads(srv.Running, unittest.TestCase):
         shown[2] = json.dumps({"type": 1, "mention": {"uids": ["bob"]}})
         self.ann.ok("/message/update", **edit(ids[2], shown[2]))
         self.expect(shown, 4, mention=3)
-        self.bob.send("five")
+        self.bob.send("five", enforce=True)
         self.expect([*shown, "five"], 0)
         self.ann.ok("/message/revoke", message_id=ids[3])
         shown[3] = '{"type":1006,"content":"This message was recalled"}'
@@ -86,7 +86,8 @@ class Heads(srv.Running, unittest.TestCase):
         def attempt() -> None:
             uid = next(uids)
             for sender, count in (uid, chats), (f"not-{uid}", 300):  # the later chats push the first out of memory
-                self.ann.ok("/message/sendbatch", from_uid=sender, subscribers=[f"peer{i}" for i in range(count)], payload="aGk=")
+                self.ann.ok("/message/sendbatch", from_uid=sender, subscribers=[f"peer{i}" for i in range(count)], payload="aGk=",
+                            login_uid=sender, enforce=True)
             self.assertGreater(cost("/conversation/list", uid=uid), 3 * chats)
             self.assertLess(cost("/conversations/unread", uid=uid), chats / 2)
             self.assertLess(cost("/conversation/list", uid=uid, completed_coverage=int(time.time() * 1000) + 1), 1.5 * chats)

@@ -226,7 +226,7 @@ class Push(srv.Running, unittest.TestCase):
         ann.ok("/channel/subscriber_add", subscribers=["back"])
         ann.ok("/push/unregister", uid="gone", device_id="phone")
         self.connect("online", 0)
-        User(self.server, "answered").send("seen", header={"red_dot": 0})
+        User(self.server, "answered").send("seen", header={"red_dot": 0}, enforce=True)
         self.pushed.recover()
         event = self.pushed.wait(edited)
         self.assertEqual((base64.b64decode(event["payload"]), [d["uid"] for d in event["devices"]]), (b"new", ["away"]))

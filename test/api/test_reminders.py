@@ -63,7 +63,7 @@ class Reminders(Case):
         ann.send(secret)
         user["read"].ok("/conversations/read", uid="read", message_seq=2)
         user["partly"].ok("/conversations/read", uid="partly", message_seq=1)
-        user["answered"].send("quiet", header={"red_dot": 0})
+        user["answered"].send("quiet", header={"red_dot": 0}, enforce=True)
         user["cleared"].ok("/conversations/delete", uid="cleared")
         user["muted"].ok("/conversations/settings", uid="muted", mute_until=-1)
         self.assertEqual(self.server.post("/user/block", {"login_uid": "blocks", "uids": ["ann"]})[0], 200)
@@ -112,6 +112,16 @@ class Reminders(Case):
         ann.send("two")
         self.assertEqual(self.reminders(), [("bob", "room", 2, ["two", "one"])])
 
+    def test_a_chat_that_no_list_has_brings_none(self):
+        self.start("1s", {"conversation": {"on": False}})
+        ann = self.group("room", "ann", "unlisted")
+        self.server.options["conversation"]["on"] = True
+        self.restart("1s")
+        ann.ok("/channel/subscriber_add", subscribers=["listed"])
+        ann.send("one")
+        self.direct("____system", "bob").send("shipped", header={"red_dot": 1})
+        self.assertEqual(self.reminders(), [("listed", "room", 1, ["one"])])
+
     def test_nothing_is_recorded_while_it_is_off(self):
         self.start(0)
         self.direct("ann", "bob").send("one")
@@ -155,7 +165,18 @@ class Late(Case):
         self.hook.status = 200
         self.assertEqual(self.reminders(), [("cleo", "ann", 1, ["stays"])])
 
-    def test_so_does_a_dead_letter(self):
+    def test_the_id_outlasts_a_change_of_the_messages_and_a_restart(self):
+        self.start("30s")
+        self.two_reminders()
+        ids = {r["uid"]: r["id"] for _, body in self.hook.all("msg.unread", accepted=False) for r in body}
+        self.assertEqual(len(set(ids.values())), 2)
+        self.server.kill()
+        self.hook.status = 200
+        self.server.start()
+        [reminder] = srv.wait_for(self.received, 60, "a reminder")
+        self.assertEqual((reminder["id"], texts(reminder)), (ids["cleo"], ["stays"]))
+
+    def test_a_dead_letter_leaves_out_what_was_recalled(self):
         self.start("30s", msgNotifyEventRetryMaxCount=1)
         self.two_reminders()
         srv.wait_for(lambda: sum(item["items"] for item in self.server.call("GET", DEAD)[1]["items"]) == 2, 60, "the dead letters")

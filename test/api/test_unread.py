@@ -11,7 +11,7 @@ from updates import RED, ROOM
 
 class Unread(Case):
     def bob_says(self, root=None, **more):
-        return self.say(root, uid="bob", **{**RED, **more})
+        return self.say(root, uid="bob", **{**RED, "enforce": True, **more})
 
     def standing(self, uid="bob"):
         """The unread count and the read position.  The total has to agree, twice: the second one is cached."""
@@ -27,7 +27,8 @@ class Unread(Case):
                 ("plain", True, lambda: client.say("room", 2, "hi", flags=wkproto.RED_DOT)),
                 ("queued", False, lambda: client.say("room", 2, "hi", flags=wkproto.RED_DOT | wkproto.DUP)),
                 ("reply", False, lambda: client.say("room", 2, "hi", setting=wkproto.TOPIC, topic="re:1")),
-                ("back-end", True, self.bob_says), ("its reply", False, lambda: self.bob_says(1)),
+                ("enforced", True, self.bob_says), ("its reply", False, lambda: self.bob_says(1)),
+                ("a notice in his name", False, lambda: self.bob_says(enforce=False)),
                 ("its choice", False, lambda: self.bob_says(keep_unread=True))):
             before = self.bob_says()
             self.say(**RED)

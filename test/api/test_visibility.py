@@ -10,10 +10,11 @@ from typing import Any
 import access
 import client_api
 import server as srv
+import told
 import wkproto
 from client_api import Caller
 from updates import ROOM, User, edit, enable_hints
-from visibility import NO_ROW, OUTLETS, READERS, cells, erase, numbers
+from visibility import NO_ROW, OUTLETS, READERS, TOLD, cells, erase, numbers
 
 QUICK = {"search": {"on": False}, "storage": {"sync": False}}
 
@@ -26,6 +27,65 @@ class Coverage(unittest.TestCase):
         events = re.findall(r'^name = "(.+)"$', (srv.ROOT / "docs/reference/events.toml").read_text(), re.M)
         named = " ".join([*(outlet.names for outlet in OUTLETS.values()), *NO_ROW.values()]).split()
         self.assertEqual(set(named), {*events, *(path for _, path in client_api.ROUTES)}, "see OUTLETS and NO_ROW in visibility.py")
+
+    def test_every_outlet_that_tells_of_a_message_has_its_columns(self) -> None:
+        outlets = {name.lower() for name in re.findall(r"^IM_OUTLET\((\w+),", (srv.ROOT / "lib/im/outlets.def").read_text(), re.M)}
+        columns = {*outlets, "badge", *(outlet + delay for outlet in told.EVENTS for delay in ("_late", "_dead"))}
+        self.assertEqual(set(cells(TOLD)), {(way, column) for way in told.WAYS for column in columns}, "see TOLD in visibility.py")
+
+    def test_every_webhook_is_an_outlet_or_is_addressed_to_no_user(self) -> None:
+        for_the_backend = {"msg.notify", "msg.stream", "msg.report", "group.change", "user.onlinestatus"}
+        events = re.findall(r'X\(\w+, "([a-z.]+)"\)', (srv.ROOT / "include/wkim/hook.h").read_text())
+        self.assertEqual(set(events), {*told.EVENTS.values(), *for_the_backend}, "see EVENTS in told.py")
+
+
+class Told(srv.Running, unittest.TestCase):
+    """The table TOLD on one node.  test/cluster has its late columns on three."""
+    maxDiff = None
+
+    def test_at_once(self) -> None:
+        run = told.Run(self)
+        run.check(run.at_once())
+
+    def test_after_an_outage(self) -> None:
+        run = told.Run(self)
+        run.check(run.late())
+
+    def test_in_a_replay(self) -> None:
+        run = told.Run(self, msgNotifyEventRetryMaxCount=1)
+        run.check(run.dead())
+
+
+class BesideTheTable(srv.Running, unittest.TestCase):
+    def test_members_hear_when_a_chat_leaves_their_lists_and_when_it_returns(self) -> None:
+        server = self.serve(QUICK)
+        group, ann = User(server, "bob"), wkproto.login(server.tcp, "ann")
+        self.addCleanup(ann.close)
+        group.ok("/channel", subscribers=["ann", "bob"])
+        enable_hints(ann)
+        for path, body, total in ("/channel/info", {"disband": 1}, 0), ("/channel/info", {"disband": 0}, 1), ("/channel/delete", {}, 0):
+            if body.get("disband"):
+                group.send("unread")
+            group.ok(path, **body)
+            self.assertEqual(json.loads(ann.wait("EVENT", event="conversation_updated")["data"]), ROOM, (path, body))
+            self.assertEqual(server.post("/conversations/unread", {"uid": "ann"})[1]["total"], total)
+
+    def test_a_system_account_cannot_be_blocked(self) -> None:
+        server = self.serve(QUICK)
+        self.assertEqual(server.post("/user/systemuids_add", {"uids": ["shop"]})[0], 200)
+        status, answer = server.post("/user/block", {"login_uid": "ann", "uids": ["eve", "shop"]})
+        self.assertEqual((status, "a system account cannot be blocked" in json.dumps(answer)), (400, True), answer)
+        self.assertEqual(server.post("/user/blocked", {"login_uid": "ann"})[1]["uids"], [])
+
+    def test_a_mention_by_a_blocked_sender_gives_way_to_the_next_one(self) -> None:
+        server = client_api.serve(self, {**QUICK, "clientApi": {"selfService": True}})
+        User(server, "ann").ok("/channel", subscribers=["ann", "bob", "eve"])
+        for uid in "eve", "eve", "bob":
+            User(server, uid).send(json.dumps({"type": 1, "mention": {"uids": ["ann"]}}))
+        for path, seq in ("/user/block", 3), ("/user/unblock", 1):
+            self.assertEqual(server.post(path, {"login_uid": "ann", "uids": ["zoe", "eve", "abe"]})[0], 200)
+            (row,) = server.post("/conversation/list", {"uid": "ann"})[1]["conversations"]
+            self.assertEqual((row["unread"], row["mention_seq"]), (3, seq))
 
 
 class LiveEvents(srv.Running, unittest.TestCase):

@@ -5,6 +5,7 @@ reader's state changes, and the author goes on writing to the hidden messages an
 reader gets from then on may have a hidden marker.  The author must find those markers through the same outlets.
 
 A new route of the client port, or a new event for clients, needs an entry in OUTLETS and a row in TABLE, or a place in NO_ROW.
+TOLD is the second table: who is told of a message.  A new row of lib/im/outlets.def needs its columns there.  told.py runs it.
 lost_access.py has the readers who have lost their access as a whole.
 """
 import base64
@@ -52,6 +53,30 @@ changes   .        .        .       .    .      +       .      .       .    .
 pages     +        +        +       .    .      .       +      +       +    .
 push      +        +        +       .    .      .       +      +       +    .
 """
+# Whether a member is told of a message (+) or not (.), for each way to lose access or interest.
+#   push, offline, reminder  The change comes first, and then the message, which is sent on at once.
+#   with _late               The change comes while the message's request waits for a receiver that is down.
+#   with _dead               The same, where the request has become a dead letter, and is replayed.
+#   the others               They are read after the message and the change.
+TOLD = """
+           push push_late push_dead offline offline_late offline_dead reminder reminder_late reminder_dead count badge mention receipt
+stays      +    +         +         +       +            +            +        +             +             +     +     +       +
+removed    .    .         .         .       .            .            .        .             .             .     .     .       .
+denied     .    .         .         .       .            .            .        .             .             .     .     .       .
+banned     .    .         .         .       .            .            .        .             .             .     .     .       +
+erased     .    .         .         .       .            .            .        .             .             .     .     .       .
+joined     +    .         .         +       .            .            +        .             .             .     .     .       .
+rejoined   +    .         .         +       .            .            +        .             .             .     .     .       .
+deleted    .    .         .         .       .            .            .        .             .             .     .     .       .
+disbanded  .    .         .         .       .            .            .        .             .             .     .     .       .
+blocks     .    .         .         .       .            .            .        .             .             +     +     .       +
+blocks_bot +    +         +         +       +            +            +        +             +             +     +     +       +
+muted      .    .         .         +       +            +            .        .             .             +     .     +       +
+read       +    .         .         +       +            +            +        .             .             .     .     .       +
+cleared    +    .         .         +       .            .            +        .             .             .     .     .       +
+answered   +    .         .         +       +            +            +        .             .             .     .     .       +
+notice     +    +         +         +       +            +            +        +             +             +     +     +       +
+"""
 # The other routes and events, by the reason why they have no row.
 NO_ROW = {
     "it shows people or settings, and nothing of a message":
@@ -74,10 +99,10 @@ OPTIONS = {"clientApi": {"selfService": True}, "storage": {"sync": False},
 numbers = itertools.count(1)
 
 
-def cells() -> dict[tuple[str, str], str]:
-    """The letter for each (outlet, reader)."""
-    head, *rows = (line.split() for line in TABLE.strip().splitlines())
-    assert all(len(row) == len(head) + 1 for row in rows), "a row of TABLE lacks a cell"
+def cells(table: str = TABLE) -> dict[tuple[str, str], str]:
+    """The letter for each (row, column)."""
+    head, *rows = (line.split() for line in table.strip().splitlines())
+    assert all(len(row) == len(head) + 1 for row in rows), "a row of the table lacks a cell"
     return {(row[0], reader): cell for row in rows for reader, cell in zip(head, row[1:], strict=True)}
 
 

@@ -5,6 +5,7 @@ import unittest
 import three
 
 # isort: split
+import told
 import visibility
 from file_store import in_folder
 
@@ -14,6 +15,10 @@ class Table(three.Running, unittest.TestCase):
 
     def test_nothing_hidden_reaches_a_reader(self) -> None:
         visibility.check_table(self, in_folder(self.enterContext(tempfile.TemporaryDirectory(prefix="wkim-files-"))))
+
+    def test_the_right_people_are_told_after_an_outage(self) -> None:
+        run = told.Run(self)
+        run.check(run.late())
 
 
 if __name__ == "__main__":

@@ -47,7 +47,7 @@ def post(w, channel, uid, **more):
 
 @action(20)
 def send(w):
-    post(w, *speaker(w))
+    post(w, *speaker(w), enforce=w.pick([False, True]))
 
 
 @action(3)

@@ -235,7 +235,7 @@ class Channel:
         if self.type == PERSON:
             self.follow_membership()
         self.messages.append(message)
-        if not message.request.get("keep_unread") and not re.fullmatch(REPLY_TOPIC, message.topic):
+        if message.request.get("enforce") and not message.request.get("keep_unread") and not re.fullmatch(REPLY_TOPIC, message.topic):
             self.conversations[message.sender].read = self.last
 
 

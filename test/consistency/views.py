@@ -145,7 +145,8 @@ def receipts(w):
     for channel in w.model.channels:
         if not channel.disbanded:
             reads = w.ok("/channel/reads", channel.address())["reads"]
-            same({r["uid"]: int(r["message_seq"]) for r in reads}, channel.reads, channel.id)
+            admitted = {uid: seq for uid, seq in channel.reads.items() if uid not in channel.denied}
+            same({r["uid"]: int(r["message_seq"]) for r in reads}, admitted, channel.id)
 
 
 def same_mentions(w, uid, rows):

@@ -707,6 +707,7 @@ static void a_reported_sender_is_erased()
     std::string reminded;
     CHECK(node.on_unread([&](const std::vector<Reminder> &reminders, HookAck ack) {
         reminded = reminders.at(0).uid + " by " + reminders[0].messages.at(0).from;
+        CHECK(reminders[0].id.size() == 32);
         ack.done();
     }));
     say(node, "bob", person("cleo"), "hello");

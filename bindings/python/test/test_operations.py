@@ -125,6 +125,7 @@ class Operations(Served):
         node.send("ann", "hello", from_uid="bob")
         [one] = reminders.get(timeout=LIMIT)
         self.assertEqual((one.uid, one.channel_id, one.unread, [m.text for m in one.messages]), ("ann", "bob", 1, ["hello"]))
+        self.assertRegex(one.id, "^[0-9a-f]{32}$")
 
     def test_a_failing_receiver_neither_holds_up_the_other_nor_loses_events(self):
         receiver, stored, offline, works = self.receiver(), [], [], True

@@ -74,6 +74,7 @@ class Reminder:
     channel_type: int
     unread: int
     messages: list[HookMessage]  # up to five, newest first
+    id: str = ""  # It is the same whenever this reminder arrives again.
 
 
 @dataclass(frozen=True)
@@ -136,7 +137,7 @@ def _read_stream_end(body: dict[str, Any]) -> StreamEnd:
 
 def _read_reminder(body: dict[str, Any]) -> Reminder:
     messages = [_read_message(message) for message in body["messages"]]
-    return Reminder(body["uid"], body["channel_id"], body["channel_type"], body["unread"], messages)
+    return Reminder(body["uid"], body["channel_id"], body["channel_type"], body["unread"], messages, body.get("id", ""))
 
 
 def _read_status(text: str) -> Presence:

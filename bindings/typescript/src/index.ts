@@ -41,6 +41,7 @@ import { BYTES_MAX, Timeline, type TimelineOptions, checkInteger } from './timel
 import { Typing } from './typing.js';
 
 export { ApiError, type ApiOptions, ClientApi, type Store };
+export { readersOf } from './messages.js';
 export { type FileData, type HttpRequest, type HttpResponse, type Platform, uniPlatform } from './platform.js';
 export type { ConnectionState, Events, Sdk, Update } from './context.js';
 export type { ConversationRow, Settings } from './conversations.js';

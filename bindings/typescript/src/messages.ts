@@ -34,10 +34,22 @@ export interface MessageRow extends StreamRow {
 export interface ReadRow {
   uid: string;
   message_seq: string;
+  first_seq?: string;
 }
 
+/** For each map of read positions, the first message that a member's position covers, if they joined later. */
+export const firstSeqs = new WeakMap<ReadonlyMap<string, number>, ReadonlyMap<string, number>>();
+
 export function readPositions(rows: ReadRow[] = []): Map<string, number> {
-  return new Map(rows.map((row) => [row.uid, Number(row.message_seq)]));
+  const positions = new Map(rows.map((row) => [row.uid, Number(row.message_seq)]));
+  firstSeqs.set(positions, new Map(rows.map((row) => [row.uid, Number(row.first_seq ?? 1)])));
+  return positions;
+}
+
+/** The members who have read a message, by the positions of `reads` or `observe.reads`. Whoever joined after it has not. */
+export function readersOf(positions: ReadonlyMap<string, number>, messageSeq: number): string[] {
+  const first = firstSeqs.get(positions);
+  return [...positions].filter(([uid, seq]) => (first?.get(uid) ?? 1) <= messageSeq && messageSeq <= seq).map(([uid]) => uid);
 }
 
 /** What the SDK's messages have no field for: the seconds until expiry, and at least the size of the payload. */

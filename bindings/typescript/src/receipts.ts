@@ -6,26 +6,32 @@ import type * as wk from 'wukongimjssdk';
 import { ApiError } from './api.js';
 import type { Context } from './context.js';
 import type { History } from './history.js';
+import { firstSeqs } from './messages.js';
 import type { Loaded } from './observe.js';
 
 const RETRY_MS = 3000;
 
 type Positions = ReadonlyMap<string, number>;
 
-/** A member's new position, or undefined if they have left. */
-type Change = [uid: string, seq: number | undefined];
+/** A member's new position, or undefined if they have left, and the first message that it covers. */
+type Change = [uid: string, seq: number | undefined, firstSeq?: number];
+
+const changesIn = (reads: Positions): Change[] => [...reads].map(([uid, seq]) => [uid, seq, firstSeqs.get(reads)?.get(uid)]);
 
 function withChanges(positions: Positions, changes: Change[]): Positions {
-  const next = new Map(positions);
-  for (const [uid, seq] of changes) {
+  const next = new Map(positions), first = new Map(firstSeqs.get(positions));
+  for (const [uid, seq, firstSeq = 1] of changes) {
     if (seq === undefined) next.delete(uid);
     else next.set(uid, Math.max(seq, next.get(uid) ?? 0));
+    first.set(uid, Math.max(firstSeq, first.get(uid) ?? 1));
   }
+  firstSeqs.set(next, first);
   return next;
 }
 
 function isSame(a?: Positions, b?: Positions): boolean {
-  return a && b ? a.size === b.size && [...a].every(([uid, seq]) => b.get(uid) === seq) : a === b;
+  if (!a || !b) return a === b;
+  return a.size === b.size && changesIn(a).every(([uid, seq, first]) => b.get(uid) === seq && firstSeqs.get(b)?.get(uid) === first);
 }
 
 /** `tell` gets each new state after `state`. Returns the functions that stop it. */
@@ -63,7 +69,7 @@ export function followReceipts(context: Context, history: History, channel: wk.C
     if (channel.isEqual(conversation.channel) && action === (state.error ? add : remove)) void read();
   };
   const stops = [history.shown.add(channel, true), context.on('synced', read),
-    context.on('update', ({ channel: one, reads, reset }) => channel.isEqual(one) && (reset ? read() : change([...reads]))),
+    context.on('update', ({ channel: one, reads, reset }) => channel.isEqual(one) && (reset ? read() : change(changesIn(reads)))),
     context.on('members', ({ channel: one, members }) => {
       if (!channel.isEqual(one)) return;
       if (!members || state.error) void read();

@@ -38,11 +38,6 @@ bool im_hidden(const struct im *im, const struct wk_record *r, uint64_t now_ms)
     return im_expired(im->opt.clock, r, now_ms) && im_may_expire(im, r->from_uid);
 }
 
-uint64_t im_read_to(uint64_t read, uint64_t forced, uint64_t own)
-{
-    return own > read && own > forced ? own : read;
-}
-
 void im_hole_key(struct wk_buf *out, const struct wk_channel_key *key, uint64_t seq)
 {
     im_channel_key_encode(out, key->type, key->id);

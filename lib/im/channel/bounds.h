@@ -17,9 +17,6 @@ static inline struct im_bounds im_bounds_of(const struct wk_row_channel *row, ui
 }
 int im_bounds_get(struct im_slot *is, const struct wk_channel_key *key,
                   struct im_bounds *out); /* from the store; any thread */
-/* What counts as read to a user whose last send that reads is `own`: it counts from the number
- * on that was the last when a number of unread ones was set (`forced`). */
-uint64_t im_read_to(uint64_t read, uint64_t forced, uint64_t own);
 void im_hole_key(struct wk_buf *out, const struct wk_channel_key *key, uint64_t seq);
 /* Whether the message is expired and leaves the history (im_may_expire).  Any thread */
 bool im_hidden(const struct im *im, const struct wk_record *r, uint64_t now_ms);

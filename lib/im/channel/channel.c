@@ -91,6 +91,7 @@ void im_channel_drop_all(struct im_slot *is)
         im_channel_free(ch);
     }
     im_watches_end(is, NULL);
+    is->account_epoch = 0;
     is->lru_weight = is->msgno_bytes = 0;
     channel_count_bytes(is);
 }
@@ -355,6 +356,16 @@ void im_channel_save(struct im_slot *is, struct wk_txn *txn, struct im_channel *
         im_due_mark(is, txn, ch);
     im_summary_drop(is, &key);
     im_watches_end(is, ch);
+    if (ch->type == WKIM_CHANNEL_PERSON && (ch->row.ban || ch->row.n_deny))
+        is->account_epoch = 0;
+}
+
+void im_channel_note_disband(struct im_slot *is, const struct im_channel *ch, bool disband)
+{
+    if (!is->announces || ch->row.disband == disband || ch->row.open)
+        return;
+    wk_buf_str(&is->departures, WK_LIT(""));
+    im_channel_key_encode(&is->departures, ch->type, im_channel_id(ch));
 }
 
 uint32_t im_channel_flags(const struct wk_row_channel *r)
@@ -435,6 +446,7 @@ int im_channel_set_apply(struct im_slot *is, struct wk_txn *txn, const struct im
     }
     if (row.open && row.history == WK_HISTORY_JOINED) /* nothing records when a viewer joined */
         return WKIM_EPROTO;
+    im_channel_note_disband(is, ch, row.disband);
     ch->row = row;
     return channel_save_flags(is, txn, ch, q.now_ms);
 }

@@ -25,6 +25,9 @@ uint32_t im_channel_flags(const struct wk_row_channel *r); /* WKIM_CHANNEL_FLAG_
 void im_channel_set_flags(struct wk_row_channel *r, uint64_t flags);
 /* The row as it is in memory now. */
 void im_channel_save(struct im_slot *is, struct wk_txn *txn, struct im_channel *ch);
+/* Call it in apply, before the flag is set or cleared without a change of the members' own rows.
+ * They then get a hint, because the chat leaves their lists or returns to them. */
+void im_channel_note_disband(struct im_slot *is, const struct im_channel *ch, bool disband);
 enum wk_call_result im_channel_get_handle(struct im_slot *is, struct wk_call *c);
 int im_channel_set_apply(struct im_slot *is, struct wk_txn *txn, const struct im_command *cmd);
 enum wk_call_result im_send_ban_handle(struct im_slot *is, struct wk_call *c);

@@ -1,7 +1,10 @@
 #include "im/channel/mention.h"
+#include <stdlib.h>
 #include "crypto/crypto.h"
 #include "im/channel/index_scan.h"
 #include "im/channel/revision.h"
+#include "im/told.h"
+#include "im/told_requests.h"
 #include "proto/content.h"
 
 #define EVERYBODY WK_LIT("")
@@ -28,15 +31,21 @@ static wkim_slice mention_entry(uint8_t out[32], const struct wk_channel_key *ke
     return wk_slice(out, ENTRY_BYTES);
 }
 
-static uint64_t mention_sender(wkim_slice uid)
+uint64_t im_mention_sender(wkim_slice uid)
 {
     return wk_hash64(uid.p, uid.n, 0);
+}
+
+int im_mention_sender_order(const void *a, const void *b)
+{
+    return memcmp(a, b, sizeof(uint64_t));
 }
 
 /* ---- reading --------------------------------------------------------------------------------- */
 
 struct search {
     uint64_t reader, first;
+    wkim_slice blocked;
 };
 
 static int mention_expiry(const struct im *im, wkim_slice value, uint64_t *ms)
@@ -59,9 +68,18 @@ static int mention_take(void *arg, uint64_t seq, wkim_slice value)
 
     if (!im_mention_row_take(&row, &v))
         return WKIM_ECORRUPT;
-    if (row.sender != s->reader)
-        s->first = seq;
-    return row.sender != s->reader;
+    const uint64_t sender = htobe64(row.sender);
+    const struct im_told_message m = {
+        .seq = seq,
+        .is_own = row.sender == s->reader,
+        .is_blocked = s->blocked.n && bsearch(&sender, s->blocked.p, s->blocked.n / sizeof(sender),
+                                              sizeof(sender), im_mention_sender_order),
+    };
+    /* The scan begins after what the user has read or may not read. */
+    if (!im_is_told(IM_OUTLET_MENTION, &(struct im_recipient){ 0 }, &m))
+        return 0;
+    s->first = seq;
+    return 1;
 }
 
 int im_mention_newest(struct im_slot *is, const struct wk_channel_key *key, uint64_t *seq)
@@ -70,7 +88,7 @@ int im_mention_newest(struct im_slot *is, const struct wk_channel_key *key, uint
 }
 
 int im_mention_first(struct im_slot *is, const struct wk_channel_key *key, wkim_slice uid,
-                     uint64_t seen, uint64_t *seq)
+                     uint64_t seen, wkim_slice blocked, uint64_t *seq)
 {
     uint64_t newest;
     int rc = im_mention_newest(is, key, &newest);
@@ -78,7 +96,7 @@ int im_mention_first(struct im_slot *is, const struct wk_channel_key *key, wkim_
     *seq = 0;
     if (newest <= seen)
         return rc;
-    struct search s = { mention_sender(uid), UINT64_MAX };
+    struct search s = { im_mention_sender(uid), UINT64_MAX, blocked };
     struct im_seq_scan scan = { .is = is,
                                 .index = &im_mentions,
                                 .channel = key,
@@ -99,6 +117,29 @@ int im_mention_first(struct im_slot *is, const struct wk_channel_key *key, wkim_
     }
     *seq = s.first == UINT64_MAX ? 0 : s.first;
     return rc < 0 ? rc : WKIM_OK;
+}
+
+static void mention_read_items(struct im_slot *is, struct wk_call *c)
+{
+    struct im_mentions_first request;
+    struct im_mentions_item item;
+
+    c->code = im_mentions_first_decode(&request, wk_blob_slice(c->in));
+    struct wk_cursor items = wk_cursor(request.items);
+    while (c->code == WKIM_OK && im_mentions_item_next(&item, &items)) {
+        uint64_t seq = 0;
+        c->code = im_mention_first(is, &item.key, request.uid, item.seen, request.blocked, &seq);
+        wk_buf_u64(&c->out, seq);
+    }
+    if (items.bad)
+        c->code = WKIM_EPROTO;
+}
+
+enum wk_call_result im_mentions_first_handle(struct im_slot *is, struct wk_call *c)
+{
+    struct wk_cursor in = wk_cursor(wk_blob_slice(c->in));
+
+    return im_read_for_user(is, c, wk_cursor_str(&in), false, mention_read_items, NULL);
 }
 
 /* ---- the switch ------------------------------------------------------------------------------ */
@@ -139,7 +180,7 @@ static int mention_write(struct im_slot *is, struct wk_txn *txn, const struct im
 {
     const struct wk_channel_key key = im_channel_key(ch);
     const uint64_t expires_ms = r->expire_s ? r->timestamp_ms + (uint64_t)r->expire_s * 1000 : 0;
-    const uint64_t value[] = { htobe64(expires_ms), htobe64(mention_sender(r->from_uid)) };
+    const uint64_t value[] = { htobe64(expires_ms), htobe64(im_mention_sender(r->from_uid)) };
     const size_t n = m->all ? 1 : m->n;
     uint8_t entries[WK_MENTIONS_MAX][ENTRY_BYTES], entry[32];
 

@@ -16,13 +16,19 @@ struct im_mention_row {
 };
 bool im_mention_row_take(struct im_mention_row *out, struct wk_cursor *c); /* Any thread */
 
-/* The first message after `seen` that mentions uid and counts as unread; 0: none.  Reader thread */
+/* The hash of a sender, and the order of such hashes as big-endian u64.  Any thread */
+uint64_t im_mention_sender(wkim_slice uid);
+int im_mention_sender_order(const void *a, const void *b);
+
+/* The first message after `seen` that mentions uid and counts as unread; 0: none.  blocked: the
+ * hashes of the senders that are left out, in their order.  Reader thread */
 int im_mention_first(struct im_slot *is, const struct wk_channel_key *key, wkim_slice uid,
-                     uint64_t seen, uint64_t *seq);
+                     uint64_t seen, wkim_slice blocked, uint64_t *seq);
 /* No later message mentions anybody.  Reader thread */
 int im_mention_newest(struct im_slot *is, const struct wk_channel_key *key, uint64_t *seq);
 
 /* The rest: @shard of the slot. */
+enum wk_call_result im_mentions_first_handle(struct im_slot *is, struct wk_call *c);
 /* Call it just before a command is proposed that stores the payloads among these bytes. */
 void im_mentions_expect(struct im_slot *is, wkim_slice bytes);
 void im_mentions_prefetch(struct im_slot *is, wkim_slice payload); /* for im_mentions_put */

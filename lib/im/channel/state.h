@@ -5,6 +5,7 @@
 #define WK_IM_CHANNEL_STATE_H
 #include "im/channel/bounds.h"
 #include "im/history_requests.h"
+#include "im/told.h"
 
 /* The parts of a channel's state, in the order in which they are found.  A channel without news
  * gets none after the first, and one that the user may not read gets none after the access. */
@@ -87,10 +88,20 @@ struct im_unread_terms {
 /* No message up to this one is unread. */
 static inline uint64_t im_unread_after(const struct im_unread_terms *t)
 {
-    const uint64_t read = im_read_to(t->read, t->forced, t->own);
-    const uint64_t gone = t->hidden > t->floor ? t->hidden : t->floor;
+    const struct im_recipient r = {
+        .read = t->read, .forced = t->forced, .own = t->own, .cleared = t->hidden
+    };
 
-    return read > gone ? read : gone;
+    return im_later_seq(im_told_after(IM_OUTLET_COUNT, &r), t->floor);
+}
+
+/* Hides what the access rule keeps from the user. */
+static inline void im_unread_restrict(struct im_unread_terms *t, bool denied, uint64_t first_seq)
+{
+    const struct im_recipient r = { .denied = denied, .first_seq = first_seq };
+    const uint64_t after = im_told_after(IM_OUTLET_COUNT, &r);
+
+    t->hidden = im_later_seq(t->hidden, after == UINT64_MAX ? t->last : after);
 }
 
 static inline uint64_t im_unread_count(const struct im_unread_terms *t)

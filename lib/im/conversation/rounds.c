@@ -385,7 +385,7 @@ static void rounds_filled(struct wk_scatter *again)
         if (im_head_take(&head, wk_scatter_answer(again, it->slot)) && head.newest_seq)
             it->head = head;
     }
-    im_conv_view_finish(v);
+    im_conv_view_drop_blocked_mentions(v);
 }
 
 void im_conv_view_answer(struct im_conv_view *v, void (*encode)(struct im_conv_view *v),
@@ -403,7 +403,7 @@ void im_conv_view_answer(struct im_conv_view *v, void (*encode)(struct im_conv_v
     if (v->rc == WKIM_OK && cut && used < page)
         v->rc = wk_scatter_new(&v->again, wk_slot_cluster(v->is->slot), wk_slot_shard(v->is->slot));
     if (!cut || !v->again) {
-        im_conv_view_finish(v);
+        im_conv_view_drop_blocked_mentions(v);
         return;
     }
     for (size_t i = 0; i < v->n; i++) {

@@ -122,8 +122,10 @@ wkim_slice im_conv_shown_id(const struct im_conv_view *v, const struct wk_channe
 
 bool im_conv_key_hidden(const struct im_conv_view *v, const struct wk_channel_key *key)
 {
-    return key->type == WKIM_CHANNEL_PERSON &&
-           wk_slice_eq(im_conv_shown_id(v, key), WK_LIT(WKIM_SYSTEM_UID));
+    if (key->type != WKIM_CHANNEL_PERSON)
+        return false;
+    const wkim_channel_id id = im_key_id(key);
+    return im_is_system_chat(&id, v->uid);
 }
 
 bool im_conv_view_hidden(const struct im_conv_view *v, const struct im_conv_item *it)

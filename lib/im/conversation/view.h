@@ -114,6 +114,8 @@ void im_conv_view_read(struct im_conv_view *v, uint8_t parts, void (*done)(struc
  * v, and the call is finished.  @shard */
 void im_conv_view_answer(struct im_conv_view *v, void (*encode)(struct im_conv_view *v),
                          void (*done)(struct im_conv_view *v));
+/* mentions.c: the last step of im_conv_view_answer, which ends in im_conv_view_finish.  @shard */
+void im_conv_view_drop_blocked_mentions(struct im_conv_view *v);
 /* since.c */
 /* Reader thread.  Fits start_ms, the wall time, to the content epoch, and sets `stale`. */
 int im_conv_view_date(struct im_conv_view *v);

@@ -146,7 +146,7 @@ int im_head_mention(struct im_slot *is, const struct wk_channel_key *key, wkim_s
         im_cache_leave(v.cache, v.entry);
     }
     *seq = 0;
-    return none ? WKIM_OK : im_mention_first(is, key, uid, seen, seq);
+    return none ? WKIM_OK : im_mention_first(is, key, uid, seen, WK_LIT(""), seq);
 }
 
 static int head_cache_add(void *arg, uint64_t seq, wkim_slice record)

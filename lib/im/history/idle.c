@@ -9,6 +9,7 @@
 #include "im/deliver/deliver.h"
 #include "im/history/shown.h"
 #include "im/outbox.h"
+#include "im/told.h"
 #include "store/sent.h"
 
 static uint64_t idle_stamp(const struct wk_row_channel *row, uint64_t last, uint64_t revision)

@@ -194,6 +194,8 @@ int im_channel_delete_apply(struct im_slot *is, struct wk_txn *txn, const struct
     int rc = im_channel_get(is, key.type, key.id, &ch);
     if (rc != WKIM_OK)
         return rc;
+    if (!all)
+        im_channel_note_disband(is, ch, true);
     ch->row.disband = true;
     ch->row.exists = true;
     ch->row.updated_ms = now;

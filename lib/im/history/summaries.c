@@ -193,8 +193,7 @@ static enum need summaries_find_unread(const struct request *r, struct lookup *l
     t.own = u->own;
     if (im_unread_count(&t) && !summaries_access(l, r->query.counts_access, &access))
         return l->of_source ? NEED_NOTHING : NEED_ACCESS;
-    if (access.denied || access.first_seq > t.hidden)
-        t.hidden = access.denied ? t.last : access.first_seq - 1;
+    im_unread_restrict(&t, access.denied, access.first_seq);
     l->seen = im_unread_after(&t);
     if (l->seen < t.last && !l->counted &&
         (u->until_ms <= r->now_ms || u->after > l->seen || (u->after < l->seen && u->gaps) ||

@@ -51,6 +51,7 @@
 #include "im/records/records.h"
 #include "im/push_store.h"
 #include "im/search/search.h"
+#include "im/told/told.h"
 #include "im/update/update.h"
 #include "im/user/user.h"
 #include "im/view/view.h"
@@ -733,6 +734,7 @@ void im_free(struct im *im)
         im_subsets_free(im, i);
         im_had_free(&im->shards[i].had);
         wk_free(im->shards[i].presence);
+        wk_free(im->shards[i].unrestricted);
         im_cache_free(im->shards[i].summaries);
         im_recent_fini(&im->shards[i].recent);
     }

@@ -1,7 +1,7 @@
 /* Applies the access rule to many readers of one channel; check.h does so for one user. */
 #ifndef WK_IM_MESSAGE_AUDIENCE_H
 #define WK_IM_MESSAGE_AUDIENCE_H
-#include "im/internal.h"
+#include "im/told.h"
 
 struct im_audience;
 /* Asks the data source, if the channel has one, and then runs `then`, perhaps before it returns.
@@ -14,11 +14,15 @@ void im_audience_free(struct im_audience *a);
 /* The rest is for a reader thread. */
 /* Borrows the data source's subscribers, or NULL if they are stored.  Fails without its answer. */
 int im_audience_subscribers(const struct im_audience *a, const struct im_members **out);
-/* Whether uid was a recipient of the message and may still read it.  WKIM_OK, WKIM_EDENIED, or why
- * it is not known. */
-int im_audience_receives(const struct im_audience *a, const struct wk_row_channel *row,
-                         wkim_slice uid, uint64_t seq);
-/* The same, and sets the first sequence number that uid may read, or 0. */
-int im_audience_receives_from(const struct im_audience *a, const struct wk_row_channel *row,
-                              wkim_slice uid, uint64_t seq, uint64_t *first_seq);
+/* Whether each recipient should have a conversation by now, so that a missing one counts. */
+bool im_audience_is_listed(const struct im_audience *a, const struct wk_row_channel *row);
+/* Sets the channel's half of *out, where `own` stays 0 unless with_own.  An error says why it is
+ * not known. */
+int im_audience_recipient(const struct im_audience *a, const struct wk_row_channel *row,
+                          wkim_slice uid, bool with_own, struct im_recipient *out);
+/* The same without `own`, for a user who is known to have been admitted, such as the owner of a
+ * read receipt.  It reads only what can have changed since, and asks no data source. */
+int im_audience_admitted(struct im_slot *is, const struct wk_channel_key *key,
+                         const struct wk_row_channel *row, wkim_slice uid,
+                         struct im_recipient *out);
 #endif

@@ -5,6 +5,7 @@
 #include "im/channel/channel.h"
 #include "im/channel/revision.h"
 #include "im/relation.h"
+#include "im/told.h"
 #include "im/user/user.h"
 
 #define BLOCKED_BYTES_MAX ((size_t)2 << 20)
@@ -17,6 +18,8 @@ enum wk_call_result im_block_handle(struct im_slot *is, struct wk_call *c)
     struct im_block r;
 
     c->code = im_block_decode(&r, wk_blob_slice(c->in));
+    for (struct wk_cursor uids = wk_cursor(r.uids); c->code == WKIM_OK && wk_cursor_left(&uids);)
+        c->code = im_can_be_blocked(is, wk_cursor_str(&uids)) ? WKIM_OK : WKIM_EINVAL;
     if (c->code == WKIM_OK)
         c->code = im_channel_get(is, r.key.type, r.key.id, &ch);
     if (c->code == WKIM_OK)

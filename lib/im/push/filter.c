@@ -1,10 +1,10 @@
 /* IM_PUSH_FILTER_AT: one job reads the rows of all candidates, then the shard drops the devices
  * whose connection has the message. */
 #include "im/push/push.h"
-#include "im/conversation/state.h"
 #include "im/deliver/written.h"
 #include "im/history_requests.h"
-#include "im/relation.h"
+#include "im/state_requests.h"
+#include "im/told/user.h"
 #include "im/user/user.h"
 
 #define GATHER_MS 2000      /* a new leader waits this long for nodes to name their clients */
@@ -23,7 +23,8 @@ struct filter {
     struct wk_call *call;
     struct im_push_filter_at at;
     struct im_push_filter request;
-    wkim_slice sender; /* empty: no block applies */
+    wkim_slice sender;
+    struct im_user_query query;
     struct wk_buf row, others, json;
     struct wk_buf found; /* (found)* */
     struct wk_cursor next;
@@ -50,40 +51,30 @@ static void filter_list_others(struct filter *f, const struct im_registration *o
     }
 }
 
-static int filter_read_user(struct filter *f, const struct im_push_candidate *user, uint64_t now_ms)
+static int filter_read_user(struct filter *f, const struct im_push_candidate *user)
 {
-    const struct wk_channel_key own = { WKIM_CHANNEL_PERSON, user->uid };
-    struct wk_store *store = wk_slot_store(f->is->slot);
-    struct wk_row_conversation chat = { 0 };
-    struct wk_row_channel account = { 0 };
-    const uint32_t slot = f->call->slot;
+    struct im_recipient recipient;
     struct im_registration d;
+    uint64_t blocked = 0;
 
     wk_buf_clear(&f->row);
-    int rc = wk_row_get(store, slot, IM_TABLE_PUSH, user->uid, &f->row);
+    int rc =
+        wk_row_get(wk_slot_store(f->is->slot), f->call->slot, IM_TABLE_PUSH, user->uid, &f->row);
     if (rc == WKIM_OK)
-        rc = im_push_optional(wk_conversation_get(store, slot, user->uid, &f->request.key, &chat));
-    if (rc != WKIM_OK || chat.read_seq >= f->request.seq || chat.deleted_seq >= f->request.seq ||
-        (im_conv_is_muted(&chat, now_ms) && !user->mentioned))
+        rc = im_user_query_read(&f->query, user->uid, &recipient, &blocked);
+    const struct im_told_message message = { .seq = f->request.seq,
+                                             .is_blocked = blocked,
+                                             .overrides_mute = user->mentioned };
+    if (rc != WKIM_OK || !im_is_told(IM_OUTLET_PUSH, &recipient, &message))
         return im_push_optional(rc);
-    rc = im_push_optional(wk_channel_get(store, slot, &own, &account));
-    bool mentioned = user->mentioned;
-    if (rc == WKIM_OK && mentioned && account.n_deny && f->sender.n) {
-        rc =
-            wk_member_get(store, slot, &own, WK_LIST_DENY, f->sender, &(struct wk_row_member){ 0 });
-        mentioned = rc == WKIM_ENOTFOUND;
-        rc = im_push_optional(rc);
-    }
-    if (!mentioned && im_conv_is_muted(&chat, now_ms))
-        return rc;
     struct wk_cursor devices = wk_cursor(wk_buf_slice(&f->row));
-    while (rc == WKIM_OK && !account.ban && im_registration_next(&d, &devices)) {
+    while (rc == WKIM_OK && im_registration_next(&d, &devices)) {
         if (user->device_id.n && !wk_slice_eq(user->device_id, d.device_id))
             continue;
         filter_list_others(f, &d);
         wk_buf_clear(&f->json);
         im_registration_json(&f->json, &d);
-        wk_buf_printf(&f->json, ",\"mentioned\":%s", mentioned ? "true" : "false");
+        wk_buf_printf(&f->json, ",\"mentioned\":%s", user->mentioned ? "true" : "false");
         found_encode(&f->found, &(struct found){ .uid = d.uid,
                                                  .device_id = d.device_id,
                                                  .device_flag = d.device_flag,
@@ -98,12 +89,12 @@ static void filter_read(struct im_slot *is, struct wk_call *c)
 {
     struct filter *f = c->mark;
     struct wk_cursor candidates = wk_cursor(f->request.candidates);
-    const uint64_t now_ms = im_wall_ms(is->im);
     struct im_push_candidate user;
+    (void)is;
 
     wk_buf_clear(&f->found);
     while (c->code == WKIM_OK && im_push_candidate_next(&user, &candidates))
-        c->code = filter_read_user(f, &user, now_ms);
+        c->code = filter_read_user(f, &user);
 }
 
 /* ---- on the shard ---------------------------------------------------------------------------- */
@@ -300,9 +291,7 @@ static void filter_take_sender(struct filter *f)
     if (!im_push_candidate_next(&first, &rest) || first.uid.n)
         return;
     f->request.candidates = wk_cursor_rest(&rest);
-    if (im_relations_are_stored(f->is->im) &&
-        !im_is_system(f->is->im, wk_slot_shard(f->is->slot)->index, first.sender))
-        f->sender = first.sender;
+    f->sender = first.sender;
 }
 
 enum wk_call_result im_push_filter_handle(struct im_slot *is, struct wk_call *c)
@@ -316,6 +305,14 @@ enum wk_call_result im_push_filter_handle(struct im_slot *is, struct wk_call *c)
         f->is = is;
         f->call = c;
         filter_take_sender(f);
+        f->query = (struct im_user_query){ .is = is,
+                                           .outlet = IM_OUTLET_PUSH,
+                                           .key = f->request.key,
+                                           .listed = f->request.listed,
+                                           .seq = f->request.seq,
+                                           .senders = &f->sender,
+                                           .n_senders = 1 };
+        im_user_query_begin(&f->query);
         /* All selections together take the turns of one user. */
         const wkim_slice owner = WK_LIT(WKIM_SYSTEM_UID);
         if ((slow ? im_read_for_user(is, c, owner, true, filter_read, filter_rows_read)

@@ -9,8 +9,8 @@
 #include "im/message/audience.h"
 #include "im/profile.h"
 #include "im/push/narrow.h"
+#include "im/told/told.h"
 #include "proto/content.h"
-#include "store/sent.h"
 
 #define TITLE_BYTES_MAX 400
 #define SHARD_DEVICES_MAX 16
@@ -128,34 +128,41 @@ static int select_read_payload(struct selection *s)
     return rc;
 }
 
-/* A call would wait for a leader, and the other slots' recipients with it. */
 static bool select_reaches(const struct selection *s, uint32_t slot)
 {
-    const struct im_options *o = &s->is->im->opt;
-    const uint16_t leader = wk_cluster_leader(o->cluster, slot);
-
-    return s->is->im->alone || leader == o->node_id ||
-           (leader && wk_cluster_linked(o->cluster, leader));
+    return im_told_reaches(s->is->im, slot);
 }
 
 static void select_begin_filter(const struct selection *s, uint32_t slot, struct wk_buf *filter)
 {
+    const struct im_push_filter head = { .key = s->request.key,
+                                         .seq = s->request.seq,
+                                         .listed = im_audience_is_listed(s->audience, &s->channel),
+                                         .badge = s->is->im->opt.push_badge };
+
     im_push_filter_at_encode(filter,
                              &(struct im_push_filter_at){ .stored_ms = s->message.timestamp_ms,
                                                           .answered = !s->unanswered[slot] });
-    im_push_filter_encode(filter, &(struct im_push_filter){ .key = s->request.key,
-                                                            .seq = s->request.seq,
-                                                            .badge = s->is->im->opt.push_badge });
-    if (s->mentioned)
-        im_push_candidate_encode(filter,
-                                 &(struct im_push_candidate){ .sender = s->message.from_uid });
+    im_push_filter_encode(filter, &head);
+    im_push_candidate_encode(filter, &(struct im_push_candidate){ .sender = s->message.from_uid });
+}
+
+/* Whether uid is told, as far as the message and these facts go. */
+static bool select_is_told(const struct selection *s, wkim_slice uid, const struct im_recipient *r)
+{
+    const struct im_told_message m = {
+        .seq = s->request.seq,
+        .is_own = wk_slice_eq(uid, s->message.from_uid),
+        .is_for_others = s->visibles && !im_members_has(s->visibles, uid),
+    };
+
+    return im_is_told(IM_OUTLET_PUSH, r, &m);
 }
 
 /* The candidates are gone through twice if a slot fails: then its own are left undecided. */
-static void select_add(struct selection *s, wkim_slice uid, wkim_slice device_id)
+static void select_add(struct selection *s, wkim_slice uid, wkim_slice device_id, uint64_t join_seq)
 {
-    if (!uid.n || wk_slice_eq(uid, s->message.from_uid) ||
-        (s->visibles && !im_members_has(s->visibles, uid)))
+    if (!uid.n || !select_is_told(s, uid, &(struct im_recipient){ .join_seq = join_seq }))
         return;
     const uint32_t slot = wk_cluster_slot_of(wk_slot_cluster(s->is->slot), uid);
     if (s->filtered) {
@@ -193,8 +200,8 @@ static int select_add_member(void *arg, wkim_slice uid, const struct wk_row_memb
 {
     struct selection *s = arg;
 
-    if (row->join_seq <= s->request.seq && !select_id_names(s, uid))
-        select_add(s, uid, WK_LIT(""));
+    if (!select_id_names(s, uid))
+        select_add(s, uid, WK_LIT(""), row->join_seq);
     return WKIM_OK;
 }
 
@@ -204,7 +211,7 @@ static int select_add_recipients(struct selection *s, const struct im_members *m
     wkim_slice uid;
 
     for (uint8_t i = 0; i < s->id.n_uids; i++)
-        select_add(s, s->id.uids[i], WK_LIT(""));
+        select_add(s, s->id.uids[i], WK_LIT(""), 0);
     while (members && im_members_next(members, &at, &uid))
         (void)select_add_member(s, uid, &(struct wk_row_member){ 0 });
     if (members || !s->group)
@@ -223,7 +230,7 @@ static int select_add_candidates(struct selection *s, const struct im_members *s
     if (!s->request.only.n)
         return select_add_recipients(s, s->subscribers ? s->subscribers : stored);
     while (im_push_target_decode(&t, wk_cursor_str(&only)) == WKIM_OK)
-        select_add(s, t.uid, t.device_id);
+        select_add(s, t.uid, t.device_id, 0);
     return WKIM_OK;
 }
 
@@ -348,22 +355,17 @@ static int select_put(struct selection *s, struct im_push_target t)
 static int select_keep(struct selection *s, wkim_slice target)
 {
     struct im_push_target t;
-    struct wk_row_sent sent;
+    struct im_recipient recipient = { 0 };
     int rc = im_push_target_decode(&t, target);
 
     if (rc == WKIM_OK && !t.json.n) {
         wk_buf_str(&s->undecided, target);
         return WKIM_OK;
     }
+    /* Only a later send can have read it. */
     if (rc == WKIM_OK)
-        rc = im_audience_receives(s->audience, &s->channel, t.uid, s->request.seq);
-    if (rc != WKIM_OK)
-        return rc == WKIM_EDENIED ? WKIM_OK : rc;
-    if (s->newest)
-        return select_put(s, t);
-    rc = wk_sent_row_get(s->store, s->call->slot, &s->request.key, t.uid, &sent);
-    /* A later send has read it, unless that kept the chat unread. */
-    return rc == WKIM_OK && sent.read < s->request.seq ? select_put(s, t) : rc;
+        rc = im_audience_recipient(s->audience, &s->channel, t.uid, !s->newest, &recipient);
+    return rc == WKIM_OK && select_is_told(s, t.uid, &recipient) ? select_put(s, t) : rc;
 }
 
 static struct wk_cursor select_targets_of(const struct selection *s, uint32_t slot)

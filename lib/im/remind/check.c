@@ -1,21 +1,20 @@
 /* IM_REMIND_CHECK: who of one page of a channel's members gets a reminder for a period.
  *
- * It reads a sample of the channel's messages first: the last ones of the period, which decide, and
- * the newest ones, which the reminder names.  Then it asks the members' slots how far each has
- * read, and whom among the sample's senders they have blocked.  Usually everybody has read, and
- * that is all.  The check only reads, so it can be repeated at any time. */
+ * It asks the members' slots who has not read up to the period's last message.  Usually everybody
+ * has, or has been reminded already, and that is all.  Only for the others does it read a sample of
+ * the messages: the last ones of the period, which decide, and the newest ones, which the reminder
+ * names.  A second question then asks whom among the sample's senders they have blocked.  The check
+ * only reads, so it can be repeated at any time. */
 #include "im/remind/remind.h"
 #include <sys/param.h>
 #include "cluster/scatter.h"
-#include "im/channel/gaps.h"
-#include "im/channel/sent.h"
-#include "im/message/audience.h"
-#include "im/remind_requests.h"
+#include "im/told/told.h"
+#include "im/told_requests.h"
 #include "proto/content.h"
 
 #define PAGE_MEMBERS 500
 #define SAMPLE_NEWEST 8
-#define SAMPLE_MAX 64 /* a bit for each in im_remind_reader.blocked */
+#define SAMPLE_MAX IM_TOLD_MESSAGES_MAX
 #define NAMED_MAX 5
 #define SCANNED_MAX 10000 /* messages that one scan passes over */
 
@@ -38,8 +37,10 @@ struct check {
     struct sampled sample[SAMPLE_MAX]; /* newest first */
     struct wk_buf senders;             /* (str uid)*, one for each of them */
     uint32_t n_sampled, n_scanned, n_members;
-    struct wk_buf last_uid; /* of a page that is followed by another */
-    struct wk_scatter *readers;
+    struct wk_buf last_uid;        /* of a page that is followed by another */
+    struct wk_scatter *readers;    /* They answer the first question. */
+    struct wk_scatter *candidates; /* They answer the second; NULL until somebody needs it. */
+    bool is_partial;
 };
 
 static void check_end(struct im_slot *is, struct wk_call *c)
@@ -51,6 +52,7 @@ static void check_end(struct im_slot *is, struct wk_call *c)
         wk_buf_fini(&k->sample[i].visibles);
     im_audience_free(k->audience);
     wk_scatter_free(k->readers);
+    wk_scatter_free(k->candidates);
     wk_buf_fini(&k->senders);
     wk_buf_fini(&k->last_uid);
     wk_free(k);
@@ -125,7 +127,7 @@ static int check_sample_due(void *arg, uint64_t seq, wkim_slice bytes)
     return rc ? rc : k->n_sampled == SAMPLE_MAX || ++k->n_scanned == SCANNED_MAX;
 }
 
-static int check_read_sample(struct check *k)
+static int check_read_period(struct check *k)
 {
     const struct im_bounds *b = &k->history.bounds;
     int rc = wk_channel_get(wk_slot_store(k->is->slot), k->call->slot, &k->period.key, &k->channel);
@@ -135,35 +137,44 @@ static int check_read_sample(struct check *k)
     k->due_seq = MIN(MAX(k->period.least_seq, 1) - 1, b->last);
     if (rc == WKIM_OK)
         rc = check_scan(k, k->due_seq + 1, b->last, false, check_pass_period, k);
-    if (rc == WKIM_OK)
-        rc = check_scan(k, k->due_seq + 1, b->last, true, check_sample_newest, k);
-    if (rc == WKIM_OK)
-        rc = check_scan(k, b->first, k->due_seq, true, check_sample_due, k);
     return rc;
+}
+
+static int check_read_sample(struct check *k)
+{
+    const struct im_bounds *b = &k->history.bounds;
+    const int rc = check_scan(k, k->due_seq + 1, b->last, true, check_sample_newest, k);
+
+    return rc == WKIM_OK ? check_scan(k, b->first, k->due_seq, true, check_sample_due, k) : rc;
 }
 
 /* ---- the page of members; reader thread ------------------------------------------------------ */
 
-static void check_ask_about(struct check *k, wkim_slice uid)
+static void check_ask_about(struct check *k, struct wk_scatter *question, wkim_slice uid)
 {
     if (!uid.n || !wk_uid_fits(uid) || wk_slice_eq(uid, WK_LIT(WKIM_SYSTEM_UID)))
         return;
     const uint32_t slot = wk_cluster_slot_of(wk_slot_cluster(k->is->slot), uid);
-    struct wk_buf *request = wk_scatter_request(k->readers, slot);
-    if (!request->n)
-        im_remind_readers_encode(
-            request, &(struct im_remind_readers){ .key = k->period.key,
-                                                  .seq = k->due_seq,
-                                                  .senders = wk_buf_slice(&k->senders) });
+    struct wk_buf *request = wk_scatter_request(question, slot);
+    if (!request->n) {
+        const bool listed = im_audience_is_listed(k->audience, &k->channel);
+        const struct im_remind_readers head = { .key = k->period.key,
+                                                .seq = k->due_seq,
+                                                .outlet = IM_OUTLET_REMINDER,
+                                                .listed = listed,
+                                                .senders = wk_buf_slice(&k->senders) };
+        im_remind_readers_encode(request, &head);
+    }
     wk_buf_str(request, uid);
 }
 
 static int check_add_member(void *arg, wkim_slice uid, const struct wk_row_member *row)
 {
     struct check *k = arg;
+    const struct im_recipient member = { .join_seq = row->join_seq };
 
-    if (row->join_seq <= k->due_seq)
-        check_ask_about(k, uid);
+    if (im_told_after(IM_OUTLET_REMINDER, &member) < k->due_seq)
+        check_ask_about(k, k->readers, uid);
     if (++k->n_members < PAGE_MEMBERS)
         return WKIM_OK;
     wk_buf_bytes(&k->last_uid, uid.p, uid.n);
@@ -178,7 +189,7 @@ static int check_read_members(struct check *k)
     int rc = im_audience_subscribers(k->audience, &of_source);
 
     for (uint8_t i = 0; !after.n && i < k->id.n_uids; i++)
-        check_ask_about(k, k->id.uids[i]);
+        check_ask_about(k, k->readers, k->id.uids[i]);
     if (rc != WKIM_OK || k->period.key.type == WKIM_CHANNEL_PERSON)
         return rc;
     if (!of_source)
@@ -196,8 +207,8 @@ static void check_read_question(struct im_slot *is, struct wk_call *c)
     int rc;
 
     k->history = (struct im_gaps){ .is = is, .key = k->period.key, .now_ms = im_wall_ms(is->im) };
-    rc = check_read_sample(k);
-    if (rc == WKIM_OK && k->n_sampled && k->sample[k->n_sampled - 1].seq <= k->due_seq)
+    rc = check_read_period(k);
+    if (rc == WKIM_OK && k->due_seq >= k->history.bounds.first)
         rc = check_read_members(k);
     c->code = MIN(rc, WKIM_OK);
 }
@@ -207,8 +218,8 @@ static void check_read_question(struct im_slot *is, struct wk_call *c)
 struct user {
     struct check *check;
     struct im_remind_reader reader;
-    struct im_unread_terms terms;
-    uint64_t sent;             /* the user's own last message */
+    struct im_recipient recipient;
+    uint64_t reminded_seq;
     uint64_t named[NAMED_MAX]; /* newest first */
     uint64_t n_named;
     bool is_due;      /* a message of the period is unread */
@@ -229,12 +240,15 @@ static void check_find_unread(struct user *u)
 {
     const struct check *k = u->check;
     struct wk_cursor senders = wk_cursor(wk_buf_slice(&k->senders));
-    const uint64_t read_to = im_unread_after(&u->terms);
 
-    for (uint32_t i = 0; i < k->n_sampled && k->sample[i].seq > read_to; i++) {
-        const bool is_own = wk_slice_eq(wk_cursor_str(&senders), u->reader.uid);
-        if (is_own || u->reader.blocked >> i & 1 ||
-            !check_is_shown_to(&k->sample[i], u->reader.uid))
+    for (uint32_t i = 0; i < k->n_sampled; i++) {
+        const struct im_told_message m = {
+            .seq = k->sample[i].seq,
+            .is_own = wk_slice_eq(wk_cursor_str(&senders), u->reader.uid),
+            .is_blocked = u->reader.blocked >> i & 1,
+            .is_for_others = !check_is_shown_to(&k->sample[i], u->reader.uid),
+        };
+        if (!im_is_told(IM_OUTLET_REMINDER, &u->recipient, &m))
             continue;
         if (u->n_named < NAMED_MAX)
             u->named[u->n_named++] = k->sample[i].seq;
@@ -254,28 +268,39 @@ static int check_find_reminded(void *arg, uint64_t seq, wkim_slice bytes)
     return u->is_reminded || ++u->check->n_scanned == SCANNED_MAX;
 }
 
-/* The count is the one that the user's list of chats shows. */
-static int check_put_reminder(struct user *u, uint64_t previous_seq, struct wk_buf *out)
+/* 1 if a message of the period may be unread, and none that the user was reminded of; 0; or an
+ * error. */
+static int check_may_be_due(struct user *u)
+{
+    struct check *k = u->check;
+    int rc =
+        im_told_recipient(k->audience, &k->channel, IM_OUTLET_REMINDER, &u->reader, &u->recipient);
+    const uint64_t after = im_told_after(IM_OUTLET_REMINDER, &u->recipient);
+
+    if (rc != WKIM_OK || after >= k->due_seq)
+        return rc;
+    rc = im_reminded_get(k->is, &k->period.key, u->reader.uid, &u->reminded_seq);
+    if (rc == WKIM_OK)
+        rc = check_scan(k, after + 1, u->reminded_seq, false, check_find_reminded, u);
+    return rc == WKIM_OK ? !u->is_reminded : rc;
+}
+
+static int check_put_reminder(struct user *u, struct wk_buf *out)
 {
     const struct check *k = u->check;
     struct wk_buf reminder = WK_BUF_INIT, put = WK_BUF_INIT;
-    struct im_red_dots red_dots = { 0 };
-    struct im_gap_count gaps;
-    struct im_own_count own = { 0 };
+    uint64_t unread = 0;
+    int rc = im_told_count(&k->history, u->reader.uid, &u->recipient, &unread);
 
-    int rc = im_gaps_count(&k->history, im_unread_after(&u->terms), &red_dots, &gaps);
-    if (rc == WKIM_OK)
-        rc = im_sent_count(&k->history, u->reader.uid, u->sent, &u->terms, &gaps, &own);
     if (rc != WKIM_OK)
         return rc;
-    u->terms.gaps = gaps.gaps + own.count;
     im_reminder_encode(&reminder,
                        &(struct im_reminder){ .key = k->period.key,
                                               .uid = u->reader.uid,
                                               .made_ms = k->history.now_ms,
-                                              .unread = MAX(im_unread_count(&u->terms), u->n_named),
+                                              .unread = MAX(unread, u->n_named),
                                               .seqs = { .n = u->n_named, .array = u->named } });
-    im_remind_put_encode(&put, &(struct im_remind_put){ .previous_seq = previous_seq,
+    im_remind_put_encode(&put, &(struct im_remind_put){ .previous_seq = u->reminded_seq,
                                                         .reminder = wk_buf_slice(&reminder) });
     wk_buf_str(out, wk_buf_slice(&put));
     rc = reminder.oom || put.oom || out->oom ? WKIM_ENOMEM : WKIM_OK;
@@ -284,48 +309,65 @@ static int check_put_reminder(struct user *u, uint64_t previous_seq, struct wk_b
     return rc;
 }
 
-static int check_user(struct check *k, const struct im_remind_reader *reader, struct wk_buf *out)
+/* The first candidate makes the sample worth reading. */
+static int check_add_candidate(struct user *u)
 {
-    struct user u = { .check = k,
-                      .reader = *reader,
-                      .terms = { .read = reader->read,
-                                 .forced = reader->forced,
-                                 .hidden = reader->hidden,
-                                 .floor = k->history.bounds.first - 1,
-                                 .last = k->history.bounds.last } };
-    uint64_t first_seq = 0, reminded_seq = 0;
+    struct check *k = u->check;
+    int rc = WKIM_OK;
 
-    int rc = im_sent_get(k->is, &k->period.key, reader->uid, &u.terms.own, &u.sent);
-    if (rc != WKIM_OK || im_unread_after(&u.terms) >= k->due_seq)
-        return rc;
-    rc = im_reminded_get(k->is, &k->period.key, reader->uid, &reminded_seq);
+    if (!k->candidates) {
+        rc = wk_scatter_new(&k->candidates, wk_slot_cluster(k->is->slot),
+                            wk_slot_shard(k->is->slot));
+        if (rc == WKIM_OK)
+            rc = check_read_sample(k);
+    }
     if (rc == WKIM_OK)
-        rc = im_audience_receives_from(k->audience, &k->channel, reader->uid, k->due_seq,
-                                       &first_seq);
-    if (rc != WKIM_OK)
-        return rc == WKIM_EDENIED ? WKIM_OK : rc;
-    u.terms.hidden = MAX(u.terms.hidden, MAX(first_seq, 1) - 1);
-    check_find_unread(&u);
-    if (u.is_due)
-        rc = check_scan(k, im_unread_after(&u.terms) + 1, reminded_seq, true, check_find_reminded,
-                        &u);
-    if (rc != WKIM_OK || !u.is_due || u.is_reminded)
-        return rc;
-    return check_put_reminder(&u, reminded_seq, out);
+        check_find_unread(u);
+    if (u->is_due)
+        check_ask_about(k, k->candidates, u->reader.uid);
+    return rc;
 }
 
-static void check_read_answer(struct im_slot *is, struct wk_call *c)
+static int check_remind(struct user *u)
+{
+    check_find_unread(u);
+    return u->is_due ? check_put_reminder(u, &u->check->call->out) : WKIM_OK;
+}
+
+/* Calls each() for those in the answers who may be due. */
+static int check_each_user(struct check *k, struct wk_scatter *answers, int (*each)(struct user *u))
+{
+    struct im_remind_reader reader;
+    int rc = WKIM_OK;
+
+    for (uint32_t slot = 0; slot < wk_cluster_slot_count(wk_slot_cluster(k->is->slot)); slot++) {
+        struct wk_cursor *readers = wk_scatter_answer(answers, slot);
+        if (!readers || wk_scatter_code_of(answers, slot) != WKIM_OK)
+            continue;
+        while (rc == WKIM_OK && im_remind_reader_next(&reader, readers)) {
+            struct user u = { .check = k, .reader = reader };
+            rc = check_may_be_due(&u);
+            if (rc == 1)
+                rc = each(&u);
+        }
+    }
+    return rc;
+}
+
+static void check_read_candidates(struct im_slot *is, struct wk_call *c)
 {
     struct check *k = c->mark;
-    struct im_remind_reader reader;
+    (void)is;
 
-    for (uint32_t slot = 0; slot < wk_cluster_slot_count(wk_slot_cluster(is->slot)); slot++) {
-        struct wk_cursor *readers = wk_scatter_answer(k->readers, slot);
-        if (!readers || wk_scatter_code_of(k->readers, slot) != WKIM_OK)
-            continue;
-        while (c->code == WKIM_OK && im_remind_reader_next(&reader, readers))
-            c->code = check_user(k, &reader, &c->out);
-    }
+    c->code = check_each_user(k, k->readers, check_add_candidate);
+}
+
+static void check_read_reminders(struct im_slot *is, struct wk_call *c)
+{
+    struct check *k = c->mark;
+    (void)is;
+
+    c->code = check_each_user(k, k->candidates, check_remind);
 }
 
 /* ---- on the shard ---------------------------------------------------------------------------- */
@@ -336,19 +378,48 @@ static void check_read(struct check *k, im_read_fn run, im_read_fn after)
         check_end(k->is, k->call);
 }
 
-static void check_on_readers(struct wk_scatter *readers)
+static void check_answer(struct check *k, bool has_candidates)
 {
-    struct check *k = wk_scatter_user(readers);
     const struct im_remind_check_answer head = { .after = wk_buf_slice(&k->last_uid),
-                                                 .partial = wk_scatter_code(readers) != WKIM_OK };
+                                                 .partial = k->is_partial };
 
     im_remind_check_answer_encode(&k->call->out, &head);
     if (k->call->out.oom)
         k->call->code = WKIM_ENOMEM;
-    if (k->call->code == WKIM_OK && (head.partial || wk_scatter_sum(readers)))
-        check_read(k, check_read_answer, check_end);
+    if (k->call->code == WKIM_OK && has_candidates)
+        check_read(k, check_read_reminders, check_end);
     else
         check_end(k->is, k->call);
+}
+
+static void check_on_candidates(struct wk_scatter *candidates)
+{
+    struct check *k = wk_scatter_user(candidates);
+
+    k->is_partial |= wk_scatter_code(candidates) != WKIM_OK;
+    check_answer(k, k->is_partial || wk_scatter_sum(candidates));
+}
+
+static void check_ask_candidates(struct im_slot *is, struct wk_call *c)
+{
+    struct check *k = c->mark;
+    (void)is;
+
+    if (c->code == WKIM_OK && k->candidates)
+        wk_scatter_send(k->candidates, IM_REMIND_READERS, check_on_candidates, k);
+    else
+        check_answer(k, false);
+}
+
+static void check_on_readers(struct wk_scatter *readers)
+{
+    struct check *k = wk_scatter_user(readers);
+
+    k->is_partial = wk_scatter_code(readers) != WKIM_OK;
+    if (k->is_partial || wk_scatter_sum(readers))
+        check_read(k, check_read_candidates, check_ask_candidates);
+    else
+        check_answer(k, false);
 }
 
 static void check_ask_readers(struct im_slot *is, struct wk_call *c)

@@ -13,8 +13,6 @@ int im_remind_done_apply(struct im_slot *is, struct wk_txn *txn, const struct im
 enum wk_call_result im_remind_due_handle(struct im_slot *is, struct wk_call *c);
 /* check.c */
 enum wk_call_result im_remind_check_handle(struct im_slot *is, struct wk_call *c);
-/* readers.c */
-enum wk_call_result im_remind_readers_handle(struct im_slot *is, struct wk_call *c);
 /* rows.c */
 int im_remind_put_apply(struct im_slot *is, struct wk_txn *txn, const struct im_command *cmd);
 bool im_remind_put_applied(struct im_slot *is, const struct im_command *cmd);

@@ -1,5 +1,6 @@
 /* A stored reminder: the row that the webhook waits for, and the row that prevents a second one. */
 #include "im/remind/remind.h"
+#include "base/hex.h"
 #include "im/channel/revision.h"
 #include "im/event/event.h"
 #include "im/message/message.h"
@@ -117,7 +118,13 @@ static int rows_put_item(struct im_slot *is, wkim_slice row, struct wk_buf *out)
         return WKIM_OK;
     const int rc = rows_put_messages(is, &reminder, &messages);
     if (messages.n) {
+        uint8_t digest[IM_PAYLOAD_DIGEST_BYTES];
+        char id[2 * DIGEST_BYTES];
+
+        im_payload_digest(digest, row);
+        wk_hex_lower(id, digest + sizeof(digest) - DIGEST_BYTES, DIGEST_BYTES);
         wk_buf_u64(out, reminder.made_ms);
+        wk_buf_str(out, wk_slice(id, sizeof(id)));
         wk_buf_str(out, reminder.uid);
         wk_buf_varint(out, reminder.unread);
         wk_buf_bytes(out, messages.p, messages.n);

@@ -27,7 +27,7 @@
  * im_group_hint_put know that. */
 #define STORED_GROUP_VERSION UINT64_MAX
 
-enum hint_kind { HINT_CHANNEL, HINT_MESSAGE, HINT_GROUP };
+enum hint_kind { HINT_CHANNEL, HINT_MESSAGE, HINT_GROUP, HINT_CONVERSATION };
 
 struct hint {
     enum hint_kind kind;
@@ -62,6 +62,12 @@ static void hint_begin(struct wk_buf *data, wkim_slice channel_id, uint8_t chann
     wk_buf_printf(data, ",\"channel_type\":%u", channel_type);
 }
 
+/* Whether it is about the chat as a whole, and not about its messages. */
+static bool hint_is_for_members(const struct hint *u)
+{
+    return u->kind == HINT_GROUP || u->kind == HINT_CONVERSATION;
+}
+
 /* A connection that has said what it shows needs a chat's hint only for its conversation list, so
  * only if a message has changed or gone. */
 static void hint_put_id(struct wk_buf *id, struct im_slot *is, const struct hint *u,
@@ -71,7 +77,7 @@ static void hint_put_id(struct wk_buf *id, struct im_slot *is, const struct hint
 
     if (u->paged)
         wk_target_put(id, changes_list ? WK_TO_ALL : WK_TO_UNDECLARED, u->key.type, name);
-    else if (u->kind != HINT_GROUP && im_broadcast_to_room(is, &u->key))
+    else if (!hint_is_for_members(u) && im_broadcast_to_room(is, &u->key))
         wk_buf_printf(id, WK_HINT_CARRIED);
 }
 
@@ -95,7 +101,8 @@ static bool hint_push(struct im_slot *is, const struct hint *u, wkim_slice name,
 {
     static const char *const types[] = { [HINT_CHANNEL] = "channel_updated",
                                          [HINT_MESSAGE] = "message_updated",
-                                         [HINT_GROUP] = "group_updated" };
+                                         [HINT_GROUP] = "group_updated",
+                                         [HINT_CONVERSATION] = "conversation_updated" };
     const struct im_subject about = { .key = u->key, .seq = u->seq };
     struct wk_buf id = WK_BUF_INIT, data = WK_BUF_INIT;
     bool left_out = false;
@@ -107,7 +114,7 @@ static bool hint_push(struct im_slot *is, const struct hint *u, wkim_slice name,
                                     .id = wk_buf_slice(&id),
                                     .type = wk_str(types[u->kind]),
                                     .data = wk_buf_slice(&data) };
-    if (!data.oom && u->kind == HINT_GROUP)
+    if (!data.oom && hint_is_for_members(u))
         im_fanout_event(is, u->key.type, u->key.id, to, &event);
     else if (!data.oom && u->kind == HINT_MESSAGE)
         left_out = im_tell_readers(is, &about, to, &event);
@@ -338,7 +345,8 @@ void im_group_hint(struct im_slot *is, uint64_t id, const struct wk_channel_key 
 }
 
 /* Reads a uid and a channel key, and sends that user conversation_updated.  moved: its unread
- * count or its visibility may have changed.  event_id may be empty. */
+ * count or its visibility may have changed.  event_id may be empty.  Without a uid, all members
+ * get the event. */
 static void hint_conversation(struct im_slot *is, struct wk_cursor *in, bool moved,
                               wkim_slice event_id)
 {
@@ -347,7 +355,11 @@ static void hint_conversation(struct im_slot *is, struct wk_cursor *in, bool mov
     struct wk_channel_key key;
 
     im_channel_key_decode(in, &key);
-    if (!(is->leads || is->im->alone) || !im_user_find(is, uid))
+    if (!(is->leads || is->im->alone))
+        return;
+    if (!uid.n)
+        hint_send(is, &(struct hint){ .kind = HINT_CONVERSATION, .key = key });
+    if (!uid.n || !im_user_find(is, uid))
         return;
     const wkim_channel_id id = im_key_id(&key);
     wk_buf_printf(&command, "{\"type\":99,\"cmd\":\"conversationUpdated\",\"param\":");

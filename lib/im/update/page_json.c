@@ -199,6 +199,8 @@ static void page_put_receipts(struct wk_buf *out, const struct im_page *page)
         if (item.kind != IM_ITEM_RECEIPT)
             continue;
         wk_buf_printf(out, "%s{\"message_seq\":\"%" PRIu64 "\"", comma, item.seq);
+        if (item.bits)
+            wk_buf_printf(out, ",\"first_seq\":\"%" PRIu64 "\"", item.bits + 1);
         page_put_text(out, "uid", item.text);
         wk_buf_u8(out, '}');
         comma = ",";

@@ -6,6 +6,7 @@
 #include "im/channel/pins.h"
 #include "im/channel/revision.h"
 #include "im/event/event.h"
+#include "im/message/audience.h"
 #include "im/update/spelling.h"
 
 #define PAGE_BYTES (8u << 20)
@@ -19,6 +20,7 @@ struct reading {
     uint32_t slot, scanned, found;
     uint32_t chunk, chunk_left; /* rows that one scan collects */
     struct im_update u;
+    struct wk_row_channel channel;
     uint64_t first_seq; /* earlier messages are deleted or hidden */
     size_t prefix_bytes;
     uint64_t last;         /* the scan ends after the key with this number */
@@ -45,12 +47,11 @@ static struct im_update_row read_update_row(wkim_slice bytes)
     return row;
 }
 
-static int read_first_seq(const struct reading *r, uint64_t *out)
+static int read_channel(struct reading *r)
 {
-    struct wk_row_channel row = { 0 };
-    const int rc = wk_channel_get(r->store, r->slot, &r->u.key, &row);
+    const int rc = wk_channel_get(r->store, r->slot, &r->u.key, &r->channel);
 
-    *out = row.retained_from ? row.retained_from : 1;
+    r->first_seq = r->channel.retained_from ? r->channel.retained_from : 1;
     return rc == WKIM_ENOTFOUND ? WKIM_OK : rc;
 }
 
@@ -217,8 +218,13 @@ static int read_position(struct reading *r, wkim_slice uid, uint64_t seq)
     if (view->from_source && !im_members_has(view->from_source, uid) &&
         !wk_slice_eq(im_key_id(&r->u.key).uids[0], uid))
         return 0;
+    struct im_recipient reader;
+    const int rc = im_audience_admitted(r->is, &r->u.key, &r->channel, uid, &reader);
+    const uint64_t after = im_told_after(IM_OUTLET_RECEIPT, &reader);
+    if (rc != WKIM_OK || after == UINT64_MAX)
+        return rc;
     r->found++;
-    im_row_a(&r->items, uid, IM_ITEM_RECEIPT, seq, 0);
+    im_row_a(&r->items, uid, IM_ITEM_RECEIPT, seq, after);
     return 0;
 }
 
@@ -401,8 +407,8 @@ void im_update_read(struct im_slot *is, struct wk_call *c)
 
     if (rc == WKIM_OK)
         rc = im_epoch_get(r.store, r.slot, &r.epoch);
-    if (rc == WKIM_OK && c->op != IM_RECEIPTS)
-        rc = read_first_seq(&r, &r.first_seq);
+    if (rc == WKIM_OK)
+        rc = read_channel(&r);
     if (r.first_seq < view->first_seq)
         r.first_seq = view->first_seq;
     if (rc == WKIM_OK)

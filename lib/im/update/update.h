@@ -72,7 +72,7 @@ enum im_update_refusal {
 enum im_update_item {
     IM_ITEM_PAGE,     /* cursor; b: epoch, c: more | reset << 1 | pins_changed << 2 */
     IM_ITEM_REACTION, /* emoji; b: seq, c: count << 1 | mine */
-    IM_ITEM_RECEIPT,  /* uid; b: seq */
+    IM_ITEM_RECEIPT,  /* uid; b: seq; c: it does not cover the messages up to this one */
     IM_ITEM_USER,     /* uid; b: seq, with IM_INCLUDE_REACTORS */
     IM_ITEM_DELETED,  /* b: seq */
     IM_ITEM_TRIMMED,  /* b: the last seq that is gone */

@@ -357,6 +357,8 @@ static void profile_fill_block(struct wk_api_call *a, struct wkim_reply *r)
         (void)snprintf(r->text, sizeof(r->text),
                        "uids: a user can block at most %d people, with 2 MiB of uids",
                        WKIM_BLOCKED_MAX);
+    else if (r->code == WKIM_EINVAL)
+        (void)snprintf(r->text, sizeof(r->text), "uids: a system account cannot be blocked");
 }
 
 int wkim_user_block(wkim_node *n, wkim_slice login_uid, const wkim_slice *uids, size_t n_uids,

@@ -60,17 +60,18 @@ int wk_api_fill_updates(struct wkim_reply *r, struct wk_cursor rows)
     wkim_updates *u = &r->u.updates;
 
     const size_t each =
-        sizeof(uint64_t) + sizeof(wkim_reaction) + sizeof(wkim_receipt) + sizeof(wkim_slice);
+        2 * sizeof(uint64_t) + sizeof(wkim_reaction) + sizeof(wkim_receipt) + sizeof(wkim_slice);
     wkim_deletions *deletions = r->items = wk_calloc(1, sizeof(*deletions) + most * each);
     if (!r->items)
         return WKIM_ENOMEM;
     uint64_t *deleted = (uint64_t *)(deletions + 1);
     *deletions = (wkim_deletions){ .size = sizeof(*deletions), .seqs = deleted };
-    wkim_reaction *reactions = (wkim_reaction *)(deleted + most);
+    uint64_t *first_seqs = deleted + most;
+    wkim_reaction *reactions = (wkim_reaction *)(first_seqs + most);
     wkim_receipt *receipts = (wkim_receipt *)(reactions + most);
     wkim_slice *uids = (wkim_slice *)(receipts + most);
-    WK_REPLY_ANSWER(r, UPDATES, updates, .reactions = reactions, .receipts = receipts,
-                    .uids = uids);
+    WK_REPLY_ANSWER(r, UPDATES, updates, .reactions = reactions, .receipts = receipts, .uids = uids,
+                    .first_seqs = first_seqs);
     while (wk_cursor_left(&rows) && !rows.bad) {
         const wkim_slice text = wk_cursor_str(&rows);
         const uint64_t kind = wk_cursor_u64(&rows), b = wk_cursor_u64(&rows),
@@ -80,6 +81,7 @@ int wk_api_fill_updates(struct wkim_reply *r, struct wk_cursor rows)
                 (wkim_reaction){ sizeof(wkim_reaction), b, text, (uint32_t)(c >> 1), (c & 1) != 0 };
         } else if (kind == IM_ITEM_RECEIPT) {
             receipts[u->n_receipts++] = (wkim_receipt){ sizeof(wkim_receipt), text, b };
+            first_seqs[u->n_first_seqs++] = c + 1;
         } else if (kind == IM_ITEM_USER) {
             uids[u->n_uids++] = text;
         } else if (kind == IM_ITEM_DELETED) {

@@ -8,6 +8,8 @@
 
 #include "im/erasure/erasure.h"
 #include "im/history_requests.h"
+#include "im/told.h"
+#include "im/told_requests.h"
 #include "node/node.h"
 
 #define CALLS_MAX 8 /* at once, so that a long batch does not fill the readers' queue */
@@ -21,6 +23,10 @@ struct copy {
     struct wk_record message; /* channel_id and from_uid borrow from names */
     wkim_slice reporter;      /* also in names; empty once it has been asked for */
     enum wk_copy_state state;
+    struct wk_buf question; /* It is an im_told, if this asks about users instead of a message. */
+    uint32_t question_slot;
+    enum wk_told_state told;
+    struct wk_buf users;
     uint8_t names[];
 };
 
@@ -34,6 +40,7 @@ struct wk_reread {
     sem_t finished;
     _Atomic int refs; /* a waiter may give up before the answers have come */
     bool outlives_retention, posted;
+    bool lost_question;   /* There was no memory for one, so the numbers of the others are off. */
     uint32_t failed_slot; /* it is not asked again: each question could take seconds */
     size_t n, max, started, answered;
     struct copy *copies[];
@@ -61,6 +68,8 @@ void wk_reread_free(struct wk_reread *r)
         return;
     for (size_t i = 0; i < r->n; i++) {
         wk_blob_unref(r->copies[i]->payload);
+        wk_buf_fini(&r->copies[i]->question);
+        wk_buf_fini(&r->copies[i]->users);
         wk_free(r->copies[i]);
     }
     wk_map_fini(&r->by_id);
@@ -91,6 +100,63 @@ void wk_reread_add(struct wk_reread *r, const struct wk_record *copy, wkim_slice
         r->copies[r->n++] = c;
     else
         wk_free(c);
+}
+
+void wk_reread_add_users(struct wk_reread *r, enum wk_told_of what,
+                         const struct wk_record *messages, size_t n_messages, wkim_slice uids)
+{
+    struct copy *c = r->n < r->max && n_messages ? wk_calloc(1, sizeof(*c)) : NULL;
+    struct wk_buf items = WK_BUF_INIT;
+
+    r->lost_question |= !c;
+    if (!c)
+        return;
+    const struct wk_channel_key stored = { messages->channel_type, messages->channel_id };
+    const wkim_channel_id id = im_key_id(&stored);
+    for (const struct wk_record *m = messages; m < messages + n_messages; m++) {
+        const bool is_numbered = m->message_seq && !id.command;
+        const struct im_told_item item = { .seq = is_numbered ? m->message_seq : IM_SEQ_UNNUMBERED,
+                                           .sender = m->from_uid };
+        im_told_item_encode(&items, &item);
+    }
+    /* The sender names the recipients in a temporary channel, so it has no access rule. */
+    const bool account_only = what == WK_TOLD_OF_FRESH_OFFLINE || stored.type == WKIM_CHANNEL_TEMP;
+    const enum im_outlet outlet =
+        what == WK_TOLD_OF_REMINDER ? IM_OUTLET_REMINDER : IM_OUTLET_OFFLINE;
+    im_told_encode(&c->question, &(struct im_told){ .key = { stored.type, id.base },
+                                                    .outlet = (uint8_t)outlet,
+                                                    .account_only = account_only,
+                                                    .messages = wk_buf_slice(&items),
+                                                    .uids = uids });
+    c->question.oom |= items.oom;
+    wk_buf_fini(&items);
+    c->question_slot = r->node->started ? wk_cluster_slot_of(r->node->cluster, id.base) : 0;
+    c->all = r;
+    r->copies[r->n++] = c;
+}
+
+bool wk_reread_judges_offline(const wkim_node *n)
+{
+    return !n->im->opt.lists_sender && !n->im->opt.only_masters_count;
+}
+
+enum wk_told_state wk_reread_users(const struct wk_reread *r, size_t question,
+                                   struct wk_cursor *users)
+{
+    *users = wk_cursor(WK_LIT(""));
+    if (r->lost_question || question >= r->n)
+        return WK_TOLD_UNKNOWN;
+    *users = wk_cursor(wk_buf_slice(&r->copies[question]->users));
+    return r->copies[question]->told;
+}
+
+bool wk_told_next(struct wk_told_user *out, struct wk_cursor *users)
+{
+    struct im_told_user user = { .messages = 0 };
+    const bool found = im_told_user_next(&user, users);
+
+    *out = (struct wk_told_user){ user.uid, user.messages, user.unread };
+    return found;
 }
 
 enum wk_copy_state wk_reread_state(const struct wk_reread *r, int64_t message_id,
@@ -258,6 +324,31 @@ static void reread_ask_message(struct copy *c)
     }
 }
 
+static void reread_got_users(struct wk_call *call)
+{
+    struct copy *c = WK_CONTAINER(call, struct copy, call);
+
+    if (call->code == WKIM_OK) {
+        c->told = call->number[0] ? WK_TOLD_PARTLY : WK_TOLD_KNOWN;
+        c->users = call->out;
+        call->out = (struct wk_buf)WK_BUF_INIT;
+    }
+    reread_settle(c, call->code == WKIM_OK ? WK_COPY_VALID : WK_COPY_UNKNOWN);
+}
+
+static void reread_ask_users(struct copy *c)
+{
+    const struct wkim_node *n = c->all->node;
+
+    if (n->started && !im_told_is_spoken(n->im) &&
+        wk_cluster_leader(n->cluster, c->question_slot) != n->set.node_id) {
+        c->told = WK_TOLD_UNASKED;
+        reread_settle(c, WK_COPY_VALID);
+    } else {
+        reread_ask(c, IM_TOLD, c->question_slot, &c->question, reread_got_users);
+    }
+}
+
 /* ---- all copies ------------------------------------------------------------------------------ */
 
 static void reread_run(struct wk_shard *s, struct wk_post *p)
@@ -265,8 +356,13 @@ static void reread_run(struct wk_shard *s, struct wk_post *p)
     struct wk_reread *r = WK_CONTAINER(p, struct wk_reread, post);
 
     (void)s;
-    while (r->started < r->n && r->started - r->answered < CALLS_MAX)
-        reread_ask_message(r->copies[r->started++]);
+    while (r->started < r->n && r->started - r->answered < CALLS_MAX) {
+        struct copy *c = r->copies[r->started++];
+        if (c->question.n || c->question.oom)
+            reread_ask_users(c);
+        else
+            reread_ask_message(c);
+    }
     r->posted = false;
     if (r->answered == r->n)
         r->done(r, r->user);

@@ -211,6 +211,12 @@ static bool message_is_news(const struct wkim_node *n, wkim_slice from, uint8_t 
            !n->set.quiet_sends && !wk_slice_eq(from, WK_LIT(WKIM_SYSTEM_UID));
 }
 
+/* Whether the back-end writes in the name of a user, who has then not read the chat. */
+static bool message_is_notice(const struct wkim_node *n, wkim_slice from, bool enforced)
+{
+    return !enforced && !n->set.backend_sends_read && !wk_slice_eq(from, WK_LIT(WKIM_SYSTEM_UID));
+}
+
 int wk_message_call(struct wk_api_call **out, struct wkim_node *n, wkim_send s, wkim_queue *q,
                     uint64_t tag)
 {
@@ -235,6 +241,8 @@ int wk_message_call(struct wk_api_call **out, struct wkim_node *n, wkim_send s, 
                              s.file_ids, s.n_file_ids);
     if (message_is_news(n, from, s.flags))
         s.flags |= WKIM_FLAG_RED_DOT;
+    if (message_is_notice(n, from, s.enforce))
+        s.flags |= WKIM_FLAG_KEEP_UNREAD;
     struct wk_record r = { .flags = s.flags & (WKIM_FLAG_NO_PERSIST | WKIM_FLAG_RED_DOT |
                                                WKIM_FLAG_SYNC_ONCE),
                            .setting = s.setting,

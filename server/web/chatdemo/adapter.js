@@ -7,6 +7,8 @@ import { ROOM } from './api.js';
 import { describe, FILE, references } from './content.js';
 import { site } from './site.js';
 
+export { readersOf } from 'wkim-client';
+
 const [AUTH_FAIL, BANNED] = [2, 19];
 const NO_RECEIPTS = 422; // in very large groups
 const [PREVIEW_BYTES, PAGE_BYTES] = [1024, 65536]; // A long message must not hold up the list, or a chat, on a slow link.

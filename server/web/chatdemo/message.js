@@ -1,5 +1,6 @@
 // One message of a chat: what it says, when, and what became of it.
 import { actionsMenu, reactionBar } from './actions.js';
+import { readersOf as allReadersOf } from './adapter.js';
 import { againButton, answerView, endingOf, reasoningView, stopButton } from './answer.js';
 import { GROUP, PERSON } from './api.js';
 import { cardButtons } from './cards.js';
@@ -29,7 +30,7 @@ function bodyOf(store, m) {
 }
 
 function readersOf(c, m) {
-  return [...c.reads].filter(([uid, seq]) => uid !== m.from && m.seq > 0 && seq >= m.seq).map(([uid]) => uid);
+  return allReadersOf(c.reads, m.seq).filter((uid) => uid !== m.from);
 }
 
 function stateOf(c, m) {

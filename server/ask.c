@@ -32,11 +32,18 @@ int wk_ask_url(const wkim_config *cfg, const char *path, char *out, size_t cap)
     return wk_ask_url_at(cfg, "httpAddr", path, out, cap);
 }
 
-static int ask_fetch(CURL *e, const char *url, const char *token, const char *body, FILE *out,
-                     long *status, bool quiet)
+/* Replaces the text and the status in *a. */
+static int ask_fetch(const char *url, const char *token, const char *body, struct wk_asked *a)
 {
     char field[1024];
     struct curl_slist *headers = NULL;
+    CURL *e = a->connection;
+    CURLcode rc = CURLE_OUT_OF_MEMORY;
+
+    free(a->text);
+    a->text = NULL;
+    a->status = 0;
+    FILE *out = open_memstream(&a->text, &a->n);
 
     (void)snprintf(field, sizeof(field), "token: %s", token);
     if (*token)
@@ -46,30 +53,36 @@ static int ask_fetch(CURL *e, const char *url, const char *token, const char *bo
     (void)curl_easy_setopt(e, CURLOPT_WRITEDATA, out);
     (void)curl_easy_setopt(e, CURLOPT_PROXY, "");
     (void)curl_easy_setopt(e, CURLOPT_NOSIGNAL, 1L);
+    (void)curl_easy_setopt(e, CURLOPT_TIMEOUT, a->seconds);
     if (body)
         (void)curl_easy_setopt(e, CURLOPT_POSTFIELDS, body);
-    const CURLcode rc = curl_easy_perform(e);
-
+    if (out)
+        rc = curl_easy_perform(e);
+    if (out && fclose(out) != 0)
+        rc = CURLE_OUT_OF_MEMORY;
     if (rc == CURLE_OK)
-        (void)curl_easy_getinfo(e, CURLINFO_RESPONSE_CODE, status);
-    else if (!quiet)
+        (void)curl_easy_getinfo(e, CURLINFO_RESPONSE_CODE, &a->status);
+    else if (!a->quiet)
         fprintf(stderr, "wkim-server: no server answers at %s: %s\n", url, curl_easy_strerror(rc));
     curl_slist_free_all(headers);
     return rc == CURLE_OK ? 0 : -1;
 }
 
-/* The file can be ahead of the node, which knows only the previous token until it has reloaded.
- * Its 401 has no body, so `out` stays empty. */
-static int ask_fetch_with_tokens(CURL *e, const char *url, const wkim_config *cfg, const char *body,
-                                 FILE *out, long *status, bool quiet)
+/* Without a token it asks all the same, because the server may be down, open, or of 0.10.0.
+ * The file can be ahead of the node, which knows only the previous token until it has reloaded. */
+static int ask_fetch_with_tokens(const char *url, const wkim_config *cfg, const char *body,
+                                 struct wk_asked *a)
 {
-    const char *token = wkim_config_get(cfg, "managerToken");
     const char *previous = wkim_config_get(cfg, "previousManagerToken");
-    const int rc = ask_fetch(e, url, token, body, out, status, quiet);
+    char *token = NULL;
 
-    if (rc != 0 || *status != 401 || !*previous)
+    (void)wkim_config_token(cfg, &token);
+    const int rc = ask_fetch(url, token ? token : "", body, a);
+
+    wkim_text_free(token);
+    if (rc != 0 || a->status != 401 || !*previous)
         return rc;
-    return ask_fetch(e, url, previous, body, out, status, quiet);
+    return ask_fetch(url, previous, body, a);
 }
 
 /* The reason as the API gives it, else all of the answer. */
@@ -88,13 +101,26 @@ static void ask_say_refused(const char *url, long status, const char *text, size
     json_decref(j);
 }
 
+static void ask_explain_refusal(const wkim_config *cfg)
+{
+    char *token = NULL;
+    const int rc = wkim_config_token(cfg, &token);
+
+    if (rc == WKIM_OK)
+        fprintf(stderr, "hint: the server has another managerToken: pass its file with -c FILE\n");
+    else if (rc == WKIM_ENOTFOUND)
+        wk_settings_hint(cfg, "managerToken");
+    else
+        fprintf(stderr, "hint: %s\nhint: run this command as the server's user\n",
+                wkim_last_error()->text);
+    wkim_text_free(token);
+}
+
 /* The advice of `status` and of the alerts names commands without their configuration file. */
 static void ask_explain_failure(const wkim_config *cfg, long status)
 {
-    if (status == 401 && *wkim_config_get(cfg, "managerToken"))
-        fprintf(stderr, "hint: the server has another managerToken: pass its file with -c FILE\n");
-    else if (status == 401)
-        wk_settings_hint(cfg, "managerToken");
+    if (status == 401)
+        ask_explain_refusal(cfg);
     else if (status == 0)
         wk_settings_hint(cfg, "httpAddr");
 }
@@ -102,27 +128,22 @@ static void ask_explain_failure(const wkim_config *cfg, long status)
 int wk_ask_bytes(const wkim_config *cfg, const char *path, const char *body, struct wk_asked *a)
 {
     char url[400];
-    long status = 0;
     int rc = -1;
-    CURL *e = a->connection ? a->connection : curl_easy_init();
 
     a->text = NULL;
-    FILE *f = open_memstream(&a->text, &a->n);
-    if (e)
-        (void)curl_easy_setopt(e, CURLOPT_TIMEOUT, a->seconds);
-    if (!e || !f || wk_ask_url(cfg, path, url, sizeof(url)) != 0) {
+    a->n = 0;
+    a->status = 0;
+    if (!a->connection)
+        a->connection = curl_easy_init();
+    if (!a->connection || wk_ask_url(cfg, path, url, sizeof(url)) != 0) {
         fprintf(stderr, "wkim-server: no memory, or httpAddr is empty\n");
-    } else if (ask_fetch_with_tokens(e, url, cfg, body, f, &status, a->quiet) == 0) {
-        rc = fflush(f) != 0 || status != 200;
+    } else if (ask_fetch_with_tokens(url, cfg, body, a) == 0) {
+        rc = a->status != 200;
         if (rc && !a->quiet)
-            ask_say_refused(url, status, a->text, a->n);
+            ask_say_refused(url, a->status, a->text, a->n);
     }
     if (rc && !a->quiet)
-        ask_explain_failure(cfg, status);
-    if (f)
-        (void)fclose(f);
-    a->status = status;
-    a->connection = e;
+        ask_explain_failure(cfg, a->status);
     if (!a->keeps)
         wk_ask_end(a);
     return rc;

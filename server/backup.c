@@ -476,9 +476,7 @@ static int backup_restore_lost(const wkim_config *cfg, const struct wk_options *
 
 int wk_restore_online(const wkim_config *cfg, const struct wk_options *o)
 {
-    char url[400];
-    const wkim_remote_options remote = {.size = sizeof(remote), .urls = url,
-                                        .token = wkim_config_get(cfg, "managerToken")};
+    char url[400], *token = NULL;
     wkim_node *node = NULL;
     json_t *answer;
     int rc = wk_ask(cfg, "/cluster/backup", NULL, &answer);
@@ -486,8 +484,12 @@ int wk_restore_online(const wkim_config *cfg, const struct wk_options *o)
     json_decref(answer);
     if (rc != 0 || wk_ask_url(cfg, "", url, sizeof(url)) != 0)
         return rc > 0 ? 1 : 2;
+    (void)wkim_config_token(cfg, &token);
+    const wkim_remote_options remote = {.size = sizeof(remote), .urls = url, .token = token};
+
     if (wkim_remote_new(&node, &remote) != WKIM_OK)
         fprintf(stderr, "restore: %s\n", wkim_last_error()->text);
+    wkim_text_free(token);
     if (!node)
         return 1;
     rc = o->lost_files ? backup_restore_lost(cfg, o, node) : wk_restore_command(cfg, o, NULL, node);

@@ -22,7 +22,8 @@
 #define COUNT(array) (sizeof(array) / sizeof((array)[0]))
 
 /* What differs from `init`, besides the missing managerToken.  The mode serves /docs. */
-static const char *const dev_settings[] = { "httpSameOrigin=true",
+static const char *const dev_settings[] = { "httpOpen=true",
+                                            "httpSameOrigin=true",
                                             "demo.on=true",
                                             "demo.openSignIn=true",
                                             "search.on=true",
@@ -203,7 +204,7 @@ void wk_dev_greet(const struct server *s)
         if (wkim_config_int(s->config, links[i].on) &&
             wk_ask_url_at(s->config, links[i].key, links[i].path, url, sizeof(url)) == 0)
             printf("  %-11s %-32s %s\n", links[i].title, url, links[i].remark);
-    printf("  %-11s %-32s data, logs and admin.password\n\n", "Folder", root);
+    printf("  %-11s %-32s data, logs, admin.password and manager.token\n\n", "Folder", root);
     if (wk_ask_url(s->config, "/message/send", url, sizeof(url)) == 0)
         printf(
             "Send Ben a message:\n\n"

@@ -306,8 +306,8 @@ static void import_print_keys(const wkim_config *cfg)
     if (!wkim_config_is_set(cfg, "tokenAuthOn"))
         printf("logins need the user's token, unless you set tokenAuthOn: false\n");
     if (!*wkim_config_get(cfg, "managerToken") && !wkim_config_int(cfg, "httpOpen"))
-        printf("the HTTP API serves only this machine, unless you set a managerToken or "
-               "httpOpen: true (WK_HTTPOPEN=true)\n");
+        printf("back-ends need the token in <rootDir>/manager.token, unless you set a managerToken "
+               "or httpOpen: true (WK_HTTPOPEN=true)\n");
 }
 
 int wk_import(wkim_config *cfg, const struct wk_options *o)

@@ -237,7 +237,6 @@ static bool init_write(const struct init *in, const struct node *n)
 {
     const bool cluster = in->count > 0, shares = n->shares;
     const char *inner = in->options->listen ? in->options->listen : "127.0.0.1";
-    const bool opens_api = !*in->manager_token && !init_is_loopback(inner); /* dev --listen */
     char root[32], tcp[40], ws[40], demo[40];
     char api[320], client[320], manager[320], peers[320] = "";
     const struct setting settings[] = {
@@ -252,7 +251,6 @@ static bool init_write(const struct init *in, const struct node *n)
           shares },
         { "managerToken", *in->manager_token ? in->manager_token : NULL,
           "The back-end sends it in the header `token`.", false },
-        { "httpOpen", opens_api ? "true" : NULL, "Other machines need no token either.", false },
         { "clientApi.addr", client, "HTTP API for clients. Publish it through a TLS proxy.",
           shares },
         { "clientApi.onSockets", "false", "Once it is published, let WebSockets carry it.", false },

@@ -32,11 +32,11 @@
 #tlsConfig:
 #  certFile: /etc/wukongim/cert.pem
 #  keyFile: /etc/wukongim/key.pem
-#httpAddr: 0.0.0.0:5001           # HTTP API for your back-end; other machines need managerToken
+#httpAddr: 0.0.0.0:5001           # HTTP API for your back-end, which needs managerToken
 #httpOn: true                     # false: no HTTP API, for programs that embed a service
 #httpOpen: false                  # true: without a managerToken, anybody may read and change everything
 #httpSameOrigin: false            # true: refuse web pages of other origins, as wkim-server dev does
-#managerToken: change-me          # a random secret; all but health and /docs then needs it in the header "token"
+#managerToken: change-me          # a random secret for the header "token"; without it, one is generated in <rootDir>/manager.token
 #previousManagerToken: ""         # the old one, while callers change to a new managerToken
 #managerUID: ____manager          # the name that managerToken acts as
 proxyProtocol:

@@ -96,6 +96,17 @@ public:
         return "";
     }
 
+    // What callers of the HTTP API send in the header `token`: managerToken, or the generated one.
+    Result<std::string> token()
+    {
+        if (!native())
+            return detail::closed();
+        char *text = nullptr;
+        const Result<> r = check(wkim_service_token(service_, &text));
+        const std::unique_ptr<char, Release<wkim_text_free>> owner(text);
+        return r ? Result<std::string>(text) : r.error();
+    }
+
     // Searches message text.  The request and the result are the JSON of docs/features/search.md.
     Result<std::string> search(const std::string &request, wkim_scope scope = WKIM_SCOPE_USER)
     {

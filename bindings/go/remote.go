@@ -14,7 +14,7 @@ import (
 // RemoteOptions says how to reach a service. Only URLs is required.
 type RemoteOptions struct {
 	URLs    []string      // the HTTP APIs of one cluster; the next one is used when one fails
-	Token   string        // the server's managerToken
+	Token   string        // the server's managerToken, or the one that it has generated
 	CAFile  string        // PEM certificates to trust in addition to the system's
 	Timeout time.Duration // of a call, including its retries; 0 means 30 seconds
 	Log     *log.Logger   // nil means the standard logger

@@ -178,6 +178,17 @@ func (s *Service) Reload(ctx context.Context) error {
 	return s.locked(func() C.int { return C.wkim_service_reload(s.service, config) })
 }
 
+// Token returns what callers of the HTTP API send in the header "token". That is managerToken, or else
+// the token that the service has generated into rootDir.
+func (s *Service) Token() (string, error) {
+	var token *C.char
+	if err := s.locked(func() C.int { return C.wkim_service_token(s.service, &token) }); err != nil {
+		return "", err
+	}
+	defer C.wkim_text_free(token)
+	return C.GoString(token), nil
+}
+
 // SearchScope selects the messages that Service.Search considers.
 type SearchScope int
 

@@ -48,8 +48,10 @@ func TestServiceRunsHTTPAndWebhooksAndReloads(t *testing.T) {
 	o.Environment = true
 	ctx, service := startService(t, o)
 	messages := service.Messages(ctx, "bob")
-	ok(http.Post("http://"+o.Config["httpAddr"]+"/message/send", "application/json", strings.NewReader(
-		`{"from_uid":"ann","channel_id":"bob","channel_type":1,"payload":"aGk="}`))).Body.Close()
+	request := ok(http.NewRequestWithContext(ctx, http.MethodPost, "http://"+o.Config["httpAddr"]+"/message/send",
+		strings.NewReader(`{"from_uid":"ann","channel_id":"bob","channel_type":1,"payload":"aGk="}`)))
+	request.Header.Set("token", ok(service.Token()))
+	ok(http.DefaultClient.Do(request)).Body.Close()
 	same(t, string(receive(t, messages).Payload), "hi")
 	same(t, strings.Contains(receive(t, posted), "aGk="), true)
 

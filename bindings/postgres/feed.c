@@ -77,7 +77,9 @@ static void failed(struct feed *feed, const char *path, CURLcode code, long stat
     if (!running() || !is_news)
         return;
     if (status == 401)
-        report("%s refuses the token: set WKIM_TOKEN to its managerToken", api);
+        report("%s refuses the token: set WKIM_TOKEN to its managerToken, or to the generated one "
+               "of <rootDir>/manager.token",
+               api);
     else
         report("%s%s failed (HTTP status %ld): %.300s", api, path, status,
                code ? curl_easy_strerror(code) : text);

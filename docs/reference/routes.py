@@ -34,8 +34,8 @@ API = """
 # HTTP API reference
 
 Your back-end calls these routes on `httpAddr`, which is port 5001 by default. Bodies are JSON. If `managerToken` is set,
-as it is after `wkim-server init`, send it in the header `token`. Otherwise the API serves
-[only its own machine](../operations/security.md#without-a-managertoken). These routes can act as any user, so never give that
+as it is after `wkim-server init`, send it in the header `token`. Otherwise send
+[the token that the server has generated](../operations/security.md#without-a-managertoken). These routes can act as any user, so never give that
 token to an app. Apps use the [client API](client-routes.md).
 
 ```sh

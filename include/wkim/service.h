@@ -75,6 +75,15 @@ WKIM_API wkim_node *wkim_service_node(const wkim_service *s);
  * after the last.  *key (key may be NULL) gets its configuration key, such as "wsAddr".  Both are
  * borrowed until wkim_service_free. */
 WKIM_API const char *wkim_service_address(const wkim_service *s, size_t i, const char **key);
+/* What callers of the HTTP API send in the header `token`: managerToken, or else the token that the
+ * service has generated into <rootDir>/manager.token.  Owned: wkim_text_free.  A new node of a
+ * cluster takes the cluster's token before wkim_service_start returns WKIM_OK.  WKIM_ESTOPPED: the
+ * HTTP ports are not open. */
+WKIM_API int wkim_service_token(const wkim_service *s, char **out);
+/* The same for a program beside the service, which has its configuration.  WKIM_ENOTFOUND: no
+ * service has generated the file yet.  WKIM_EIO: it cannot be read, as by another user.
+ * WKIM_ECONFIG: its content is unusable. */
+WKIM_API int wkim_config_token(const wkim_config *cfg, char **out);
 /* Reads the certificates again and, unless cfg is NULL, applies its keys that can change at run
  * time: those of wkim_config_is_live, logger.level, auth.users, jwt.*, clientJwt.* (whose files are
  * read again), the join tokens and etcd's login.  The log names each changed key, as config_changed

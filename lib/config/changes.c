@@ -95,7 +95,9 @@ static const char *changes_shown(const char *value)
 
 void wk_changes_report(const wkim_config *c, wkim_config_report_fn report, void *user)
 {
-    if (wk_door_api_lacks_token(c) && !wkim_config_int(c, "httpOpen"))
+    const bool has_sample = *wkim_config_get(c, "managerToken") && wk_door_api_lacks_token(c);
+
+    if (has_sample && !wkim_config_int(c, "httpOpen"))
         changes_say(report, user,
                     "upgrade: the HTTP API serves only this machine, and no proxy, published port "
                     "or page of another origin. Set a random managerToken, or open it to everybody "

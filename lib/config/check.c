@@ -449,6 +449,18 @@ static void check_budgets(struct report *r)
     }
 }
 
+/* A development server, which is on loopback and refuses foreign pages, gets no warning. */
+static void check_open_api(struct report *r)
+{
+    const char *address = wkim_config_get(r->c, "httpAddr");
+
+    if (!wk_door_api_lacks_token(r->c))
+        check_say(r, 0, "httpOpen", "has no effect, because requests need managerToken");
+    else if (!check_on(r, "httpSameOrigin") || !wk_config_is_loopback(address))
+        check_say(r, 0, "httpOpen", "the HTTP API on %s is open to everybody who reaches it",
+                  address);
+}
+
 static void check_exposure(struct report *r)
 {
     if (check_on(r, "stress"))
@@ -460,11 +472,8 @@ static void check_exposure(struct report *r)
         check_say(r, 1, "previousManagerToken", "needs the new token in managerToken");
     if (check_filled(r, "webhook.previousSecret") && !check_filled(r, "webhook.secret"))
         check_say(r, 1, "webhook.previousSecret", "needs the new secret in webhook.secret");
-    if (check_on(r, "httpOpen") && wk_door_api_lacks_token(r->c))
-        check_say(r, 0, "httpOpen", "the HTTP API on %s is open to everybody who reaches it",
-                  wkim_config_get(r->c, "httpAddr"));
-    else if (check_on(r, "httpOpen") && check_on(r, "httpOn"))
-        check_say(r, 0, "httpOpen", "has no effect, because requests need managerToken");
+    if (check_on(r, "httpOpen") && check_on(r, "httpOn"))
+        check_open_api(r);
     if (wk_config_exposes_sign_in(r->c))
         check_say(r, 0, "demo.openSignIn", "whoever reaches %s can sign in as any user",
                   wkim_config_get(r->c, "demo.addr"));

@@ -18,6 +18,7 @@
 #include "base/error.h"
 #include "base/secret.h"
 #include "config/config.h"
+#include "config/generated.h"
 
 #define REMEDY "(docs/operations/security.md#unfilled-secrets)"
 
@@ -108,10 +109,9 @@ static void secrets_judge_file(struct search *s, const char *subject, const char
 static void secrets_judge_generated(struct search *s, const char *name)
 {
     char path[PATH_MAX], subject[64];
-    const int n = snprintf(path, sizeof(path), "%s/%s", wkim_config_get(s->c, "rootDir"), name);
 
     (void)snprintf(subject, sizeof(subject), "is not set, and the file <rootDir>/%s", name);
-    if (n > 0 && (size_t)n < sizeof(path))
+    if (wk_generated_path(s->c, name, path))
         secrets_judge_file(s, subject, path);
 }
 

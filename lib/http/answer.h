@@ -28,7 +28,7 @@ void wk_answer_too_long(struct wk_req *r); /* 413, for a response that would hav
 /* JSON in b with status 200; 413 if b is too long, or 503 if it ran out of memory.  Takes b. */
 void wk_answer_json(struct wk_req *r, struct wk_jsonbuf *b);
 void wk_answer_text(struct wk_req *r, int status, const char *type, const char *text);
-/* Without CORS headers: the 401 of a missing managerToken. */
+/* Without CORS headers: WuKongIM's empty 401 for a missing managerToken. */
 void wk_answer_unauthorized(struct wk_req *r);
 void wk_answer_redirect(struct wk_req *r, int status, const char *location);
 

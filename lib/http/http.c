@@ -1,5 +1,7 @@
 #include "http/http.h"
 
+#include "base/error.h"
+#include "base/folder.h"
 #include "base/mem.h"
 #include "base/thread.h"
 #include "http/api/status.h"
@@ -369,6 +371,15 @@ static void *http_thread_main(void *arg)
     return NULL;
 }
 
+static char *http_tokens(const struct wk_http *h, const wkim_config *cfg)
+{
+    char *root = wk_folder_absolute(wkim_config_get(h->node->cfg, "rootDir"));
+    char *tokens = root ? wk_auth_tokens(cfg, h->host.generated_token, root) : NULL;
+
+    wk_free(root);
+    return tokens;
+}
+
 int wk_http_start(struct wk_http **out, wkim_node *node, const wkim_config *cfg,
                   const struct wk_http_host *host, wkim_error *err)
 {
@@ -392,6 +403,8 @@ int wk_http_start(struct wk_http **out, wkim_node *node, const wkim_config *cfg,
     h->counts = wk_calloc(wk_routes_count + 2, sizeof(*h->counts));
     rc = h->counts ? wk_http_options_read(&h->opt, cfg, err)
                    : http_fail(err, WKIM_ENOMEM, "counters");
+    if (rc == WKIM_OK && !(h->opt.token = http_tokens(h, cfg)))
+        rc = http_fail(err, WKIM_ENOMEM, "token");
     atomic_store(&node->read_memory.max, (size_t)h->opt.reads_max);
     if (rc == WKIM_OK && (rc = wk_random_bytes(&h->owner_seed, sizeof(h->owner_seed))) != WKIM_OK)
         rc = http_fail(err, rc, "random numbers");
@@ -449,18 +462,30 @@ static void http_free_retired(struct wk_http *h)
 int wk_http_reload(struct wk_http *h, const wkim_config *cfg)
 {
     struct wk_http_retired *old = wk_calloc(1, sizeof(*old));
-    char *token = wk_auth_tokens(cfg);
     struct wk_accounts *accounts = NULL;
-    const int rc = old && token ? wk_accounts_new(&accounts, cfg) : WKIM_ENOMEM;
+    const int rc = old ? wk_accounts_new(&accounts, cfg) : WKIM_ENOMEM;
 
     if (rc != WKIM_OK) {
         wk_free(old);
-        wk_free(token);
         return rc;
     }
     wk_accounts_share(accounts, h->host.keyring);
-    old->token = atomic_exchange(&h->opt.token, token);
     old->accounts = atomic_exchange(&h->accounts, accounts);
+    old->next = h->retired;
+    h->retired = old;
+    return WKIM_OK;
+}
+
+int wk_http_reload_token(struct wk_http *h, const wkim_config *cfg)
+{
+    struct wk_http_retired *old = wk_calloc(1, sizeof(*old));
+    char *token = old ? http_tokens(h, cfg) : NULL;
+
+    if (!token) {
+        wk_free(old);
+        return wk_refuse(WKIM_ENOMEM, "out of memory");
+    }
+    old->token = atomic_exchange(&h->opt.token, token);
     old->next = h->retired;
     h->retired = old;
     return WKIM_OK;

@@ -509,8 +509,11 @@ static const struct {
     const char *name, *en, *zh;
 } common[] = {
     {400, "Refused", "Something is missing or wrong; msg says what.", "缺少参数或参数有误，见 msg。"},
-    {401, "NoToken", "managerToken is set, and the header token does not have it. No body.",
-     "配置了 managerToken，而请求头 token 与之不符。没有应答内容。"},
+    {401, "NoToken",
+     "The header token lacks managerToken, or the generated token; msg says what to send. In a "
+     "dialect, a server with a managerToken sends no body.",
+     "请求头 token 中没有 managerToken 或自动生成的令牌，见 msg。"
+     "使用方言且配置了 managerToken 时，没有应答内容。"},
     {413, "TooBig", "The body or a list in it is too long; msg says the limit.",
      "请求内容或其中的列表过长，msg 中有上限。"},
     {503, "Busy", "The node cannot do it now. Try again.", "节点暂时无法处理，请重试。"},
@@ -762,7 +765,7 @@ static void openapi_put_components(struct place *at)
     wk_jsonbuf_lit(b, "},\"responses\":{");
     for (size_t i = 0; i < WK_COUNT(common); i++) {
         wk_jsonbuf_cstr(b, common[i].name);
-        wk_jsonbuf_lit(b, common[i].status == 401 ? ":{\"x-status\":401" : ":{" PROBLEM);
+        wk_jsonbuf_lit(b, ":{" PROBLEM);
         openapi_put_text(b, common[i].en, common[i].zh);
         wk_jsonbuf_lit(b, "},");
     }

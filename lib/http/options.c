@@ -3,7 +3,6 @@
 #include "base/cores.h"
 #include "base/mem.h"
 #include "config/load/show.h"
-#include "http/auth/auth.h"
 #include "http/jsonbuf.h"
 #include "http/text.h"
 #include "quota/quota.h"
@@ -41,7 +40,6 @@ static void options_read_texts(struct wk_http_options *o, const wkim_config *cfg
     o->manager_addr = wk_strdup(o->manager_on ? options_text_of(cfg, "manager.addr") : "");
     o->demo_addr =
         wk_strdup(options_is_on(cfg, "demo.on") ? options_text_of(cfg, "demo.addr") : "");
-    o->token = wk_auth_tokens(cfg);
     o->manager_uid = wk_strdup(options_text_of(cfg, "managerUID"));
     o->mode = wk_strdup(options_text_of(cfg, "mode"));
     o->backup_dir = wk_strdup(options_text_of(cfg, "backup.dir"));
@@ -177,7 +175,7 @@ int wk_http_options_read(struct wk_http_options *o, const wkim_config *cfg, wkim
     int rc = wk_advertise_read(&o->advertise, cfg);
 
     if (rc == WKIM_OK && (!o->debug_on || o->config_json) && o->api_addr && o->manager_addr &&
-        o->demo_addr && o->token && o->manager_uid && o->mode && o->backup_dir)
+        o->demo_addr && o->manager_uid && o->mode && o->backup_dir)
         return WKIM_OK;
     wk_http_options_fini(o);
     err->code = WKIM_ENOMEM;

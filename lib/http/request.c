@@ -368,9 +368,6 @@ static int request_answer_by_head(struct wk_req *r)
     } else if (!r->route) {
         if (!request_redirect_without_slash(r))
             wk_answer_not_found(r);
-    } else if (!wk_auth_operator(r)) {
-        wk_answer_problem(r, 403, WK_JSON_TYPE,
-                          "operator routes need managerToken or a connection from this host", NULL);
     } else if (!wk_origin_allows(&r->head)) {
         wk_answer_problem(r, 403, WK_JSON_TYPE,
                           "a page of another origin must send Content-Type: application/json",

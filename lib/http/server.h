@@ -29,7 +29,7 @@
 /* Texts are owned. */
 struct wk_http_options {
     char *api_addr, *manager_addr, *demo_addr; /* "": not served */
-    char *_Atomic token;                       /* of wk_auth_tokens, "": none; see wk_http_reload */
+    char *_Atomic token;                       /* of wk_auth_tokens; see wk_http_reload_token */
     char *manager_uid;
     char *mode;
     struct wk_advertise_options advertise;

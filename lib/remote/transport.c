@@ -171,7 +171,8 @@ static enum failure transport_classify(const struct request *r, const char **why
         return LOST;
     }
     *why = c->status == 401 || c->status == 403
-               ? "access is denied: the token must be the server's managerToken"
+               ? "access is denied: the token must be the server's managerToken, or the one in "
+                 "its file <rootDir>/manager.token"
                : "this is not the HTTP API (httpAddr) of a libwkim server";
     return REFUSED;
 }

@@ -29,17 +29,22 @@ static void banner_say_page(struct wkim_service *s, const char *what, const char
                     is_ip6 ? "[" : "", host, is_ip6 ? "]" : "", port, path);
 }
 
+/* Says where a generated secret is, and never what it is. */
+static void banner_say_file(struct wkim_service *s, const char *event, const char *field,
+                            const char *name)
+{
+    char path[PATH_MAX], quoted[PATH_MAX + 200];
+
+    (void)wk_generated_path(s->config, name, path);
+    wk_service_logf(s->log, WKIM_LOG_INFO, event, "%s=%s", field,
+                    wk_log_quote(quoted, sizeof(quoted), path, strlen(path)));
+}
+
 static void banner_say_console(struct wkim_service *s)
 {
-    char path[4200], quoted[4300];
-
     banner_say_page(s, "console", "manager.addr", "/web/");
-    if (wkim_config_list(s->config, "auth.users", 0, NULL))
-        return;
-    (void)snprintf(path, sizeof(path), "%s/" WK_ADMIN_PASSWORD_FILE,
-                   wkim_config_get(s->config, "rootDir"));
-    wk_service_logf(s->log, WKIM_LOG_INFO, "console_account", "name=admin password_file=%s",
-                    wk_log_quote(quoted, sizeof(quoted), path, strlen(path)));
+    if (!wkim_config_list(s->config, "auth.users", 0, NULL))
+        banner_say_file(s, "console_account", "name=admin password_file", WK_ADMIN_PASSWORD_FILE);
 }
 
 static void banner_say_pages(struct wkim_service *s)
@@ -49,6 +54,8 @@ static void banner_say_pages(struct wkim_service *s)
 
     if (api)
         banner_say_page(s, "health", "httpAddr", "/health");
+    if (api && *s->token.own.text)
+        banner_say_file(s, "api_token", "file", WK_TOKEN_FILE);
     if (api && strcmp(wkim_config_get(c, "mode"), "release") != 0)
         banner_say_page(s, "api", "httpAddr", "/docs");
     if (wkim_config_int(c, "manager.on")) {
@@ -116,7 +123,8 @@ static void banner_say_unprotected(struct wkim_service *s)
         wk_service_logf(s->log, WKIM_LOG_WARN, "unprotected",
                         "text=\"any program at the address of a node may speak as that node: set "
                         "cluster.joinToken\"");
-    if (wk_door_api_lacks_token(c) && !wkim_config_int(c, "httpOpen"))
+    if (*wkim_config_get(c, "managerToken") && wk_door_api_lacks_token(c) &&
+        !wkim_config_int(c, "httpOpen"))
         wk_service_logf(s->log, WKIM_LOG_INFO, "api_local_only",
                         "text=\"the HTTP API serves only this machine until you set a random "
                         "managerToken\"");

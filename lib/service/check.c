@@ -20,6 +20,7 @@
 #include "listen/stream.h"
 #include "node/peers/seeds.h"
 #include "registry/registry.h"
+#include "service/token.h"
 #include "store/level.h"
 
 #define FLAGS_KNOWN                                                                                \
@@ -39,6 +40,8 @@ static void check_modules(const wkim_config *cfg, struct wk_problems *p)
     for (enum wk_credential kind = 0; kind < WK_CREDENTIALS; kind++)
         if (wk_accounts_file_check(cfg, kind) != WKIM_OK)
             wk_problems_add(p, 1, "config: %s", wkim_last_error()->text);
+    if (wk_service_token_check(cfg, cfg) != WKIM_OK)
+        wk_problems_add(p, 1, "config: %s", wkim_last_error()->text);
 }
 
 /* These keys send events to the callbacks of an embedding program.  The server has none, but such
@@ -149,6 +152,32 @@ static bool check_is_from_init(const char *path)
     return is;
 }
 
+/* The file's age is that of the first start of a release that asks for a generated token. */
+static void check_token_upgrade(const wkim_config *cfg, struct wk_problems *p)
+{
+    char path[PATH_MAX];
+    struct stat st;
+
+    if (!wkim_config_int(cfg, "httpOn") || *wkim_config_get(cfg, "managerToken"))
+        return;
+    if (wk_generated_path(cfg, WK_TOKEN_FILE, path) && stat(path, &st) == 0 &&
+        (uint64_t)st.st_mtime * 1000 + UPGRADE_NOTES_MS < wk_wall_ms())
+        return;
+    if (wkim_config_int(cfg, "httpOpen"))
+        wk_problems_add(p, -1,
+                        "upgrade: scripts that call /cluster/, /manager/v1/ or /slot/ without a "
+                        "token get 401, also on this machine. Have them send the content of "
+                        "%.150s in the header token",
+                        path);
+    else
+        wk_problems_add(p, -1,
+                        "upgrade: back-ends that call the HTTP API without a token get 401, also "
+                        "on this machine. Have them send a random managerToken, or the generated "
+                        "one in %.150s, in the header token. Or open the API to everybody with "
+                        "httpOpen: true (WK_HTTPOPEN=true)",
+                        path);
+}
+
 /* Without the data, nothing shows how old the configuration is, so it gets the notes too.  They
  * stay for a while after the upgrade, for an operator who restarts first and asks afterwards. */
 static void check_upgrade(const wkim_config *cfg, const char *path, struct wk_problems *p)
@@ -157,6 +186,7 @@ static void check_upgrade(const wkim_config *cfg, const char *path, struct wk_pr
     const bool has_settled = wk_first_start_read(wkim_config_get(cfg, "dataDir"), &first_ms) &&
                              first_ms + UPGRADE_NOTES_MS < wk_wall_ms();
 
+    check_token_upgrade(cfg, p);
     if (check_is_from_init(path))
         return;
     if (!has_settled)

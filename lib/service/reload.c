@@ -185,10 +185,14 @@ int wk_reload_apply(struct wkim_service *s, const wkim_config *cfg)
                        "clientJwt.keys or .jwks switches tokenAuthOn on, which needs a restart");
     const bool applies = cfg == s->reloaded || reload_changes(s, cfg, 0);
 
+    if (rc == WKIM_OK)
+        rc = wk_service_token_check(cfg, s->config);
     if (rc == WKIM_OK && applies)
         rc = reload_keys(s, cfg);
     else if (rc == WKIM_OK && reload_keeps(s, cfg, "rootDir") && reload_has_console_files(cfg))
         rc = wk_http_reload(s->http, cfg);
+    if (rc == WKIM_OK)
+        rc = wk_service_token_reload(s, cfg);
     if (rc == WKIM_OK)
         rc = wk_jwks_install(s, verifier, cfg);
     else
@@ -236,10 +240,10 @@ static int reload_config(struct wkim_service *s, const wkim_config *fresh)
 
     if (wkim_config_check(fresh, reload_keep_error, wk_error_last()) != 0)
         return WKIM_ECONFIG;
-    /* A file that is half written, or lacks the line by mistake, must not open the API. */
+    /* A file that is half written, or lacks the line by mistake, must not change the token. */
     if (*wkim_config_get(before, "managerToken") && !*wkim_config_get(fresh, "managerToken"))
         return wk_refuse(WKIM_ECONFIG,
-                         "managerToken is gone: set it again, or restart to run without one");
+                         "managerToken is gone: set it again, or restart to have one generated");
     if (wk_config_clone(&copy, fresh) != WKIM_OK)
         return wk_refuse(WKIM_ENOMEM, "out of memory");
     const bool unsigns =

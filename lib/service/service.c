@@ -186,6 +186,8 @@ static int service_open(wkim_service *s)
     wk_node_set_phase(s->node, WK_NODE_PREPARING);
     int rc = service_bind_listeners(s);
     if (rc == WKIM_OK)
+        rc = wk_service_token_load(s, s->config);
+    if (rc == WKIM_OK)
         rc = wk_out_tls_new(&s->tls, s->config, s->log);
     if (rc == WKIM_OK)
         rc = service_load_client_keys(s);
@@ -202,8 +204,10 @@ static int service_open(wkim_service *s)
     if (rc == WKIM_OK)
         rc = service_open_data(s);
     wk_scrub_set_last_step(s->node, wk_fulltext_scrub, s->fulltext);
-    const struct wk_http_host host = { s->log,      s->webhooks, s->options,  &s->signin.keyring,
-                                       s->log_ring, s->plugins,  s->fulltext, s->tls };
+    const struct wk_http_host host = {
+        s->log,     s->webhooks, s->options, &s->signin.keyring, s->log_ring,
+        s->plugins, s->fulltext, s->tls,     s->token.own.text
+    };
     if (rc == WKIM_OK)
         rc = wk_http_start(&s->http, s->node, s->config, &host, err);
     if (rc == WKIM_OK && s->reloaded)
@@ -323,6 +327,8 @@ static int service_advance(wkim_service *s, int wait_ms)
         return WKIM_OK;
     if (rc == WKIM_OK)
         rc = wk_signin_start(s);
+    if (rc == WKIM_OK)
+        rc = wk_service_token_settle(s);
     if (rc == WKIM_OK)
         rc = wk_fulltext_start(s->fulltext);
     if (rc == WKIM_OK)

@@ -7,6 +7,7 @@
 
 #include "base/logger.h"
 #include "service/signin.h"
+#include "service/token.h"
 
 struct wkim_service {
     wkim_service_options options;
@@ -30,6 +31,7 @@ struct wkim_service {
     struct wk_before_send *before_send; /* NULL: msg.before_send is disabled */
     struct wk_jwks *jwks;               /* NULL: clientJwt.jwks is not set */
     struct wk_signin signin;
+    struct wk_service_token token;
     struct wk_registry *registries;
     struct wk_port *ports; /* owned */
     size_t n_ports;

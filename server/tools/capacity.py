@@ -104,7 +104,7 @@ class Port:
         finally:
             connection.close()
         if response.status == 401:
-            raise Failure(f"{self.name} needs its managerToken in WKIM_TOKEN")
+            raise Failure(f"{self.name} needs its managerToken in WKIM_TOKEN, or the generated one of <rootDir>/manager.token")
         if response.status != 200:
             said = " ".join(without_token(answer.decode(errors="replace"))[:400].split())
             raise Failure(f"{self.name} answers {path} with {response.status}: {said}. {self.advice}")

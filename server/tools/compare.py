@@ -116,7 +116,7 @@ class Server:
             except ValueError:
                 raise Failure(f"{said} does not answer in JSON; is this the address of the HTTP API?") from None
         if status == 401:
-            raise Failure(f"{said} needs its managerToken in {self.variable}")
+            raise Failure(f"{said} needs its managerToken in {self.variable}, or the generated one of <rootDir>/manager.token")
         said += f": {status or 'no answer'} {quoted(text[:400].decode(errors='replace').strip())}"
         raise Refusal(said, status) if status in (400, 403, 404) else Failure(said)
 

@@ -116,7 +116,7 @@ def run(ports, suite, quick, slow):
     try:
         if name in NEED_SERVER:
             server = srv.Server(ports=ports).start()
-            env["WKIM_API"] = server.base
+            env.update(WKIM_API=server.base, WKIM_TOKEN=server.token)
         done = subprocess.run([sys.executable, "-W", "ignore", HERE / (name + ".py"), "-v",
                                *(fast or [] if quick else full)],
                               env=env, stdin=subprocess.DEVNULL, capture_output=True, text=True,

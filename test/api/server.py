@@ -31,7 +31,8 @@ TAGS = os.environ.get("WKIM_TEST_TAGS", "privileged").split(",")
 TIMED = "timed" in TAGS and not SANITIZED   # the machine is idle: time, rates and resident memory count
 # Tests are faster or slower than people, and most sign in without a token. A test of one of these keys sets it itself.
 ROOMY = json.loads((ROOT / "test/api/roomy.json").read_text())
-RIG = {**ROOMY, "tokenAuthOn": False}
+# Most tools and sockets of the tests send no token to the HTTP API either. The routes of operators still need it.
+RIG = {**ROOMY, "tokenAuthOn": False, "httpOpen": True}
 # Visitors exist only beside users with tokens. They mostly write to customer service and info channels.
 VISITORS = {"tokenAuthOn": True, "customerService": {"visitorsOn": True}, "clients": {"channelTypes": []}}
 # The options for WuKongIM 2's recordings: its dialect, and the doors that they use.
@@ -142,6 +143,8 @@ class Server:
         self.headers = {"token": token} if token else {}
         self.process, self.log, self.files = None, None, files     # files: limit of open ones
         self.environment, self.prefix = environment or {}, prefix   # prefix: a command that runs it
+        if token or "managerToken" in (options or {}):
+            preset = {key: value for key, value in preset.items() if key != "httpOpen"}
         self.options = merged(merged(preset, self.defaults(wss)), options or {})
         if pinned and SHARDS:
             self.pin_threads()
@@ -178,6 +181,13 @@ class Server:
     @property
     def base(self):
         return "http://%s:%d" % (self.host, self.ports["http"])
+
+    @property
+    def token(self):
+        """What the HTTP API wants now: the test's own token, or else the generated one, or else nothing."""
+        with contextlib.suppress(OSError):
+            return self.headers.get("token") or (self.root / self.options.get("rootDir", "") / "manager.token").read_text().strip()
+        return ""
 
     def launch(self):
         """Starts the process without waiting for anything."""
@@ -287,9 +297,16 @@ class Server:
         return text[max(0, found.start() - 200):][:8000] if found else None
 
     def call(self, method, path, body=None, headers=None, timeout=20, raw=None, port="http"):
-        """One HTTP call: (status, decoded JSON or text)."""
+        """One HTTP call: (status, decoded JSON or text). The API port gets the token, unless `headers` has another."""
+        token = self.token if port == "http" else ""
+        result = self.call_once(method, path, body, {**({"token": token} if token else {}), **(headers or {})}, timeout, raw, port)
+        if result[0] == 401 and port == "http" and self.token != token:     # A new node has just taken its cluster's token.
+            return self.call(method, path, body, headers, timeout, raw, port)
+        return result
+
+    def call_once(self, method, path, body, headers, timeout, raw, port):
         data = raw if raw is not None else None if body is None else json.dumps(body).encode()
-        head = dict(self.headers, **(headers or {}))
+        head = dict(self.headers, **headers)
         if data is not None:
             head.setdefault("Content-Type", "application/json")
         conn = http.client.HTTPConnection(self.host, self.ports[port], timeout=timeout)

@@ -22,11 +22,11 @@ def request(target: str = "GET /readyz", fields: str = "", body: str = "") -> by
 
 
 class Balancers(srv.Running, unittest.TestCase):
-    def start(self, *trusted: str) -> None:
+    def start(self, *trusted: str, **options: str) -> None:
         port, demo = srv.free_ports(2)
         self.node = self.serve({"clientApi": {"addr": f"127.0.0.1:{port}"}, "tokenAuthOn": True, "auth": {"users": ["admin:right:*"]},
                                 "proxyProtocol": {"trusted": list(trusted)}, "cluster": {"slotCount": 4},
-                                "demo": {"on": True, "addr": f"127.0.0.1:{demo}"}})
+                                "demo": {"on": True, "addr": f"127.0.0.1:{demo}"}, **options})
         self.node.ports.update(client=port, demo=demo)
 
     def status(self, port: str, *pieces: bytes) -> int:
@@ -81,10 +81,11 @@ class Balancers(srv.Running, unittest.TestCase):
             self.assertEqual(self.status("http", line("192.0.2.7") + request()), 400)
 
     def test_the_named_address_counts_and_is_never_this_host(self) -> None:
-        self.start("127.0.0.1")
-        self.assertEqual(self.status("http", request("GET /cluster/backup")), 200)
+        self.start("127.0.0.1", managerToken="change-me")   # A sample counts only in direct requests.
+        backup = request("GET /cluster/backup", "token: change-me\r\n")
+        self.assertEqual(self.status("http", backup), 200)
         for header in line("127.0.0.1"), LOCAL:
-            self.assertEqual(self.status("http", header + request("GET /cluster/backup")), 403)
+            self.assertEqual(self.status("http", header + backup), 403)
 
         def mistype(source: str, forwarded: int) -> int:
             fields = f"X-Forwarded-For: 198.51.100.{forwarded}\r\nContent-Type: application/json\r\n"

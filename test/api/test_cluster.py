@@ -37,23 +37,6 @@ class Cluster(srv.Running, unittest.TestCase):
         for path in ("slots?ids=8", "slots?ids=x", "slots/8/config", "slots/-1/replicas"):
             self.assertEqual(server.call("GET", "/cluster/" + path), (400, {"msg": "slot not found", "status": 400}))
 
-    def test_who_comes_through_a_proxy_on_this_host_is_not_of_this_host(self):
-        server = self.serve()
-        for path in ("/cluster/status", "/cluster/nodes", "/manager/v1/webhooks/dead"):
-            self.assertNotEqual(server.call("GET", path)[0], 403, path)
-            for field in ("X-Forwarded-For", "X-Forwarded-Host", "X-Real-IP", "Forwarded", "Via"):
-                self.assertEqual(server.call("GET", path, headers={field: "127.0.0.1"})[0], 403, field)
-        self.assertEqual(server.call("POST", "/slot/skip", {}, {"X-Forwarded-For": "::1"})[0], 403)
-
-    def test_a_foreign_page_in_a_browser_on_this_host_is_no_operator(self):
-        server = self.serve()
-        self.assertEqual(server.call("GET", "/cluster/status", headers={"Origin": server.base})[0], 200)
-        for origin in ("https://evil.example", "null"):
-            self.assertEqual(server.call("GET", "/cluster/status", headers={"Origin": origin})[0], 403)
-            self.assertEqual(server.call("POST", "/slot/skip", {}, {"Origin": origin})[0], 403)
-        for host in ("evil.example:5001", "localhost.evil.example"):        # a name that was rebound to 127.0.0.1
-            self.assertEqual(server.call("POST", "/slot/skip", {}, {"Host": host, "Origin": "http://" + host})[0], 403)
-
     def test_status_tells_the_same_on_the_command_line(self):
         server = self.serve({"cluster": {"slotCount": 8}, "managerToken": "secret"}, token="secret")
 

@@ -133,7 +133,8 @@ class Compare(test_from_v3.Folder):
         return "uids"
 
     def compare(self, code: int, *words: str, **variables: str) -> str:
-        return self.command(code, *TOOL, self.old.url, self.new.base, *words, **variables)
+        generated = {} if "managerToken" in self.new.options else {"WKIM_NEW_TOKEN": self.new.token}
+        return self.command(code, *TOOL, self.old.url, self.new.base, *words, **{**generated, **variables})
 
     @staticmethod
     def damage(record: dict[str, Any]) -> dict[str, Any] | None:

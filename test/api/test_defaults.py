@@ -74,11 +74,17 @@ class Start(unittest.TestCase):
         text = cls.log.read_text()
         assert code == 0 and not srv.REPORT.search(text), text
 
+    @property
+    def token(self):
+        """From the file that the log names."""
+        return pathlib.Path(self.log.read_text().split(" api_token file=")[1].split()[0].strip('"')).read_text()
+
     def get(self, path, host=None, at=API, **headers):
         """(status, headers, body)"""
         conn = http.client.HTTPConnection(*at, timeout=20)
         self.addCleanup(conn.close)
-        conn.request("GET", path, headers={"Host": host or "127.0.0.1:%d" % at[1], **headers})
+        token = {"token": self.token} if at[1] == API[1] and "WK_HTTPOPEN" not in self.VARIABLES else {}
+        conn.request("GET", path, headers={"Host": host or "127.0.0.1:%d" % at[1], **token, **headers})
         answer = conn.getresponse()
         return answer.status, answer.headers, answer.read().decode()
 
@@ -99,15 +105,10 @@ class Start(unittest.TestCase):
 
 
 class Defaults(Start):
-    def test_the_api_serves_only_direct_requests_from_this_machine(self):
-        for path in "/route?uid=u", "/varz", "/connz":
-            self.assertEqual(self.get(path)[0], 200)
-            for more in ({"at": (OTHER, API[1])}, {"host": "im.example.com"}, {"Origin": "https://elsewhere.example"},
-                         {"X-Forwarded-For": "203.0.113.9"}):
-                status, _, body = self.get(path, **more)
-                self.assertEqual(status, 403, (path, more))
-                self.assertRegex(body, "managerToken.*httpOpen")
-        self.assertEqual(self.get("/health", at=(OTHER, API[1]))[0], 200)
+    def test_the_api_asks_every_address_for_the_token(self):
+        for at in API, (OTHER, API[1]):
+            self.assertEqual([self.get("/connz", at=at, token=token)[0] for token in ("", self.token)], [401, 200])
+            self.assertEqual(self.get("/health", at=at, token="")[0], 200)
 
     def test_nobody_signs_in_without_a_token(self):
         for uid in "ann", "____manager", "support___vstr":
@@ -130,7 +131,7 @@ class Defaults(Start):
             socket.create_connection((host, int(port)), timeout=20).close()
         conn = http.client.HTTPConnection(*API, timeout=20)
         self.addCleanup(conn.close)
-        conn.request("POST", "/route/batch", '["a","b"]')
+        conn.request("POST", "/route/batch", '["a","b"]', {"token": self.token})
         self.assertEqual(json.loads(conn.getresponse().read()), [{**told, "uids": ["a", "b"]}])
         self.assertEqual(json.loads(self.get("/route?intranet=1")[2]),
                          {"tcp_addr": OTHER + ":5100", "ws_addr": "", "wss_addr": ""})

@@ -263,7 +263,9 @@ class Starts(unittest.TestCase):
         for host, mode, expected in ("127.0.0.1", "release", []), ("0.0.0.0", "release", ["degraded"]), ("0.0.0.0", "test", ["notice"]):
             dev = Dev(self.home, f"--set=mode={mode}", demo_host=host)
             with self.subTest(host=host, mode=mode), dev:
-                reasons = dev.call("httpAddr", "/cluster/health")[1]["reasons"]
+                token = (self.home / "wkim-dev/manager.token").read_text()
+                reasons = dev.call("httpAddr", "/cluster/health", token=token)[1]["reasons"]
+                self.assertIn("httpOpen", [reason.get("subject") for reason in reasons])
                 self.assertEqual([reason["severity"] for reason in reasons if reason["key"] == "sign_in_open"], expected)
 
     def test_other_servers_sign_nobody_in(self) -> None:

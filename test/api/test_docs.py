@@ -158,7 +158,7 @@ class Docs(srv.Running, unittest.TestCase):
             self.ok("POST", "/cluster/backup/stream/close", self.stream)
             self.stream, offset = {"stream_id": self.ok("POST", "/cluster/backup/stream?files=1")["stream_id"]}, 0
             while chunk := file_store.fetch(self.server.base + "/cluster/backup/stream/read", "POST",
-                                            json.dumps({**self.stream, "offset": offset}), self.server.headers).body:
+                                            json.dumps({**self.stream, "offset": offset}), {"token": self.server.token}).body:
                 offset += len(chunk)
         if body is None and path.startswith("/cluster/backup/stream/"):
             whole = {**whole, **self.stream}

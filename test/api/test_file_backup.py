@@ -190,7 +190,7 @@ class Whole(WithBackups):
 
         def ask(route: str, **body: object) -> tuple[int, bytes]:
             response = fetch(f"{self.server.base}/cluster/backup/stream/{route}", "POST", json.dumps({"stream_id": stream, **body}).encode(),
-                             {"token": self.server.options.get("managerToken", "")})
+                             {"token": self.server.token})
             return response.status, response.body
 
         self.assertEqual(ask("files")[0], 400)

@@ -252,7 +252,7 @@ class OwnData(InFolder):
             ann.send(json.dumps(content))
         User(self.server, "ann", channel_id="cat", channel_type=1).send("no JSON")
         User(self.server, "ann", channel_id="bob", channel_type=1).send("not for Cat")
-        command = f"WKIM_API={self.server.base} WKIM_TOKEN='{self.server.options.get('managerToken', '')}' {srv.ROOT}/examples/python/export_user.py cat"
+        command = f"WKIM_API={self.server.base} WKIM_TOKEN='{self.server.token}' {srv.ROOT}/examples/python/export_user.py cat"
         srv.eventually(lambda: self.assertEqual(len(cat.ok("/conversation/list")["conversations"]), 2))
         self.assertIn("2 chats, 1 missing files", self.shell(f"{command} cat.zip"))
         with zipfile.ZipFile(self.dir / "cat.zip") as archive:

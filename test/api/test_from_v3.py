@@ -183,7 +183,7 @@ class SignIn(Folder):
                     self.login(uid, 2, token="any")
                 self.ok("/user/token", uid="____manager", token="its own", device_flag=1)
                 self.login("____manager", token="its own")
-                self.assertNotIn("without a token", self.command(0, srv.PROGRAM, "check-config", "-c", str(self.node.config)))
+                self.assertNotIn("sign in without a token", self.command(0, srv.PROGRAM, "check-config", "-c", str(self.node.config)))
                 self.assertNotIn("without a token", self.node.tail(1000))
 
     def test_the_manager_token_still_signs_the_manager_in(self) -> None:

@@ -144,7 +144,7 @@ class Node:
     def __init__(self, server, size):
         self.server, self.size = server, size
         self.manager, self.api = Manager([server], "admin"), Manager([server])
-        self.api.ports, self.api.headers = itertools.repeat(server.ports["http"]), server.headers
+        self.api.ports, self.api.headers = itertools.repeat(server.ports["http"]), {"token": server.token}
         self.callers = {uid: client_api.Caller(server, uid) for uid in ("anna", "bob", "carl")}
         self.feed = self.end_of_feed()
         self.fill_lists()

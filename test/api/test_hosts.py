@@ -31,7 +31,7 @@ class Hosts(srv.Running, unittest.TestCase):
         server.host = host
         for name in ("tcp", "ws", "manager", "cluster"):
             socket.create_connection((host, server.ports[name]), timeout=20).close()
-        self.assertEqual(server.call("GET", "/cluster/status")[0], 200)  # only for callers on this host
+        self.assertEqual(server.call("GET", "/cluster/status")[0], 200)
 
     @srv.privileged
     def test_wildcards_take_ipv4_and_ipv6(self):

@@ -1,7 +1,7 @@
 #!/usr/bin/env python3
-"""Transport rules of the business HTTP API against a running server (open, no managerToken).
+"""Transport rules of the business HTTP API against a running server (httpOpen, no managerToken).
 
-usage: WKIM_API=http://127.0.0.1:5001 python3 test/api/test_http_protocol.py
+usage: WKIM_API=http://127.0.0.1:5001 WKIM_TOKEN=$(cat ROOTDIR/manager.token) python3 test/api/test_http_protocol.py
 """
 import base64
 import json
@@ -250,8 +250,9 @@ class Protocol(unittest.TestCase):
         self.assertEqual(call("GET", "/healthz")[0], 200)
 
     def test_path_parameters_are_decoded(self):
-        self.assertEqual(call("GET", "/cluster/channels/hp%2Fnone/2/subscribers")[2], b"[]")
-        self.assertEqual(call("GET", "/cluster/channels/%zz/2/subscribers")[0], 404)
+        token = [("token", os.environ.get("WKIM_TOKEN", ""))]
+        self.assertEqual(call("GET", "/cluster/channels/hp%2Fnone/2/subscribers", headers=token)[2], b"[]")
+        self.assertEqual(call("GET", "/cluster/channels/%zz/2/subscribers", headers=token)[0], 404)
 
     def test_crash_inputs_of_the_reference_are_refused(self):
         self.assertEqual(call("POST", "/channel/blacklist_add", {"channel_id": "hpg", "channel_type": 2,

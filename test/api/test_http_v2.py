@@ -127,6 +127,8 @@ class Transcript:
             body = json.dumps(request["body"], ensure_ascii=False).encode()
         if body is not None and "content-type" not in {k.lower() for k in headers}:
             headers["Content-Type"] = "application/json"
+        if path.startswith("/cluster/") and "managerToken" not in self.server.options:     # httpOpen does not open these.
+            headers["token"] = self.server.token
         conn = http.client.HTTPConnection("127.0.0.1", self.server.ports["http"], timeout=30)
         try:
             conn.request(request["method"], path, body, headers)

@@ -29,7 +29,6 @@ DIFFERENT = {
     "slot election( admin)?": (400, "slot has one replica"),
     "slot after election": (200, "正常"),
     "health (api|after election|on manager port)": (200, "ok"),
-    "devices on api port no auth": (200, "******"),
     "stress (list|templates|add .*|start .*)|unknown path noauth": (404, "not found"),
     "login bad json": (400, "invalid character"),
     "metrics app without auth": (401, "Authorization"),
@@ -113,6 +112,8 @@ class Replay(srv.Running, unittest.TestCase):
         for line in lines:
             record = json.loads(line.replace(recorded_token, accounts["guest"].token))
             headers = accounts[record["user"]].headers if record["user"] else record.get("req_headers")
+            if record["port"] != "manager" and record["path"].startswith("/cluster/"):     # The routes of operators are never open.
+                headers = {**(headers or {}), "token": server.token}
             data = json.dumps(record["req_body"]) if "req_body" in record else record.get("req_raw")
             port = server.ports["manager" if record["port"] == "manager" else "http"]
             if record["name"] == "tags channel":  # the group has no tag at first, and has one in the second run

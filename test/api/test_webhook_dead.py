@@ -30,7 +30,7 @@ class Dead(srv.Running, unittest.TestCase):
     def call(self, method, path, body=None, token=None, port="http"):
         c = http.client.HTTPConnection("127.0.0.1", self.server.ports[port], timeout=10)
         try:
-            head = {"Content-Type": "application/json"}
+            head = {"Content-Type": "application/json", **({"token": self.server.token} if port == "http" else {})}
             if token:
                 head["Authorization"] = "Bearer " + token
             c.request(method, path, json.dumps(body) if body is not None else None, head)

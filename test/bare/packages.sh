@@ -14,8 +14,13 @@ succeeds() {
     (inside "$1") >>"$log" 2>&1
 }
 
+# That of the server which has started last.
+generated_token() {
+    cat "$(find "$root/var/lib" "$root/root" "$root/srv" "$root/home" "$root/tmp" -name manager.token -exec ls -t {} + | head -1)"
+}
+
 gets_token() {
-    $beside curl -fsS --noproxy '*' 127.0.0.1:5001/user/token -d "{\"uid\":\"$1\",\"token\":\"any\",\"device_flag\":1}" >>"$log" 2>&1
+    $beside curl -fsS --noproxy '*' 127.0.0.1:5001/user/token -H "token: $(generated_token)" -d "{\"uid\":\"$1\",\"token\":\"any\",\"device_flag\":1}" >>"$log" 2>&1
 }
 
 # serves COMMAND [CHECK]: while COMMAND runs, in a network of its own, people chat and CHECK succeeds.

@@ -76,7 +76,7 @@ class Installed(unittest.TestCase):
             return answer.status, answer.read()
 
     def call(self, path, body=None, **headers):
-        status, answer = self.request(5001, path, body, **headers)
+        status, answer = self.request(5001, path, body, token="the-back-end", **headers)
         self.assertEqual(status, 200, path)
         return json.loads(answer)
 

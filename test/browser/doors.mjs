@@ -8,8 +8,8 @@ import { demoServer } from './server.mjs';
 async function refusalOf(server) {
   const answer = await fetch(`${server.api}/route`, { headers: { Origin: server.demo } });
   const { msg } = await answer.json();
-  assert.equal(answer.status, 403);
-  for (const remedy of ['managerToken', 'httpOpen']) assert.ok(msg.includes(remedy), msg);
+  assert.equal(answer.status, 401);
+  assert.ok(msg.includes('<rootDir>/manager.token'), msg);
   return msg;
 }
 
@@ -31,16 +31,16 @@ export const doors = {
       await server.start();
       const refusal = await refusalOf(server);
       const page = await context.newPage();
-      const shows = async (selector, name) => {
-        await page.locator(selector, { hasText: refusal }).waitFor();
+      const shows = async (selector, name, hasText = refusal) => {
+        await page.locator(selector, { hasText }).waitFor();
         await page.screenshot({ path: path.join(world.pictures, `${name}.png`), animations: 'disabled' });
       };
       page.on('pageerror', (error) => problems.push(error.stack));
       await page.goto(server.demo);
       await page.fill('#uid', 'ann');
       await page.click('form.login .primary');
-      await shows('#login-error', 'refused-sign-in');
-      assert.deepEqual(await (await fetch(`${server.api}/user/devices?uid=ann`)).json(), []);
+      await shows('#login-error', 'refused-sign-in', 'wants a manager token');
+      assert.deepEqual(await server.get('/user/devices?uid=ann'), []);
 
       await restart(server, true);
       await signIn(page, 'ann');
@@ -48,7 +48,7 @@ export const doors = {
       await say(page, 'Hello');
       await eventually(() => states(page), ['sent']);
 
-      // Somebody who is signed in already, as during an upgrade, reads the same words, and goes on once the API is open.
+      // Somebody who is signed in already, as during an upgrade, reads the server's words, and goes on once the API is open.
       await restart(server, undefined);
       await shows('.me .link-line', 'refused-session');
       await restart(server, true);

@@ -117,7 +117,7 @@ async function opening({ mod, vera, anon, shot }) {
 }
 
 async function failover({ mod, vera, anon }, cluster) {
-  const { slots } = await (await fetch(`${cluster.api}/cluster/info`)).json();
+  const { slots } = await cluster.get('/cluster/info');
   await cluster.nodes[cluster.ids.indexOf(slots[ROOM_CRC32 % slots.length].leader)].stop('SIGKILL');
   await say(vera, 'Buy coins');
   await vera.waitForSelector('.message[data-state="sent"]:has-text("Buy coins")');

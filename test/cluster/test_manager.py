@@ -171,7 +171,7 @@ class Data(unittest.TestCase):
         self.assertCountEqual([f"{entry['actor']} {entry['action']}" for entry in entries],
                               ["admin POST /manager/v1/user/token/reveal", *["admin POST /manager/v1/message/reveal"] * 2,
                                "admin GET /manager/v1/messages", "admin GET /cluster/devices",
-                               "admin GET /cluster/messages", "(anonymous) GET /cluster/messages"])
+                               "admin GET /cluster/messages", "(managerToken) GET /cluster/messages"])
         self.assertNotRegex(str(entries), "the-token|the payload")
 
     def test_search_box(self):

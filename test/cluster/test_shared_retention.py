@@ -44,7 +44,7 @@ class SharedRetention(three.Running, unittest.TestCase):
         f.configure(first, {"retention": {"maxAge": "0h90m", "maxBytes": 5000, "forgetAfter": "60m", "keepAbuseRecords": False}})
         f.configure(second, {"retention": {"on": False, "maxAge": "90d", "forgetAfter": 0},
                              "feed": {"on": True, "maxAge": "1h", "maxBytes": 2048}})
-        checked = f.command(first, "check-config", "--strict-config", "--set", "tokenAuthOn=true")
+        checked = f.command(first, "check-config", "--strict-config", "--set", "tokenAuthOn=true", "--set", "httpOpen=false")
         self.assertEqual(checked.returncode, 0, checked.stdout)
         self.assertIn("retention.forgetAfter: 60m means 60 minutes", checked.stdout)
         cluster.start()

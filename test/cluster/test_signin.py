@@ -1,5 +1,6 @@
 """One console sign-in works on every node."""
 import gzip
+import shutil
 import signal
 import socket
 import subprocess
@@ -73,6 +74,39 @@ class SignIn(three.Running, unittest.TestCase):
         cluster.lose(nodes[2])
         srv.eventually(lambda: self.assertEqual(nodes[0].post("/cluster/nodes/1003/remove", {"force": 1})[0], 200), 60)
         self.expect(nodes[:2], removed, [401] * 2)
+
+    def test_a_generated_token_works_on_every_node_until_no_file_has_it(self):
+        def expect(token, *wanted):
+            srv.eventually(lambda: self.assertEqual([node.call("GET", "/cluster/nodes", headers={"token": token})[0] for node in cluster.up], [*wanted]))
+        cluster = self.serve({"httpOpen": False, "cluster": {"slotCount": 3}})
+        first, second, third = cluster.nodes
+        shared = first.token
+        self.assertEqual([second.token, third.token], [shared] * 2)
+        first.kill()
+        shutil.rmtree(first.root / "data")
+        self.assertEqual(first.start(60).token, shared)     # A replaced node gets it again.
+
+        def revoke(node):
+            node.stop()
+            (node.root / "data/manager.token").unlink()
+            self.assertNotEqual(node.start(60).token, shared)
+        revoke(first)
+        expect(first.token, 200, 200, 200)
+        expect(shared, 200, 200, 200)
+        self.assertEqual([node["status"] for node in first.call("GET", "/manager/v1/users?on_node=all", headers={"token": first.token},
+                                                                port="manager")[1]["nodes"]], [200] * 3)
+        revoke(second)
+        revoke(third)
+        expect(shared, 401, 401, 401)
+        first.stop()
+        second.stop()
+        second.start(60)
+        expect(first.token, 200, 200)                       # That of a member which is away is remembered.
+        third.options["managerToken"] = "a-configured-token"
+        third.write_config()
+        third.process.send_signal(signal.SIGHUP)
+        expect(third.token, 401, 401)
+        expect(second.token, 200, 401)
 
     def test_files_that_are_too_long_to_share_give_a_session_for_every_node(self):
         cluster = self.serve(SMALL, start=False)

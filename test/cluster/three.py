@@ -18,8 +18,8 @@ JOIN_TOKEN = "the-join-token-of-the-rig"
 
 
 def findings(reasons):
-    """A verdict's reasons, without the notice of the door that the rig opens."""
-    return [r for r in reasons if (r["key"], r.get("subject")) != ("door_open", "tokenAuthOn")]
+    """A verdict's reasons, without the notices of the doors that the rig opens."""
+    return [r for r in reasons if r["key"] != "door_open" or r["subject"] not in srv.RIG]
 
 
 class Cluster:
@@ -104,6 +104,10 @@ class Cluster:
     @property
     def base(self):
         return self.nodes[0].base
+
+    @property
+    def token(self):
+        return self.nodes[0].token
 
     def post(self, path, body, timeout=20):
         return self.call("POST", path, body, timeout=timeout)

@@ -79,14 +79,21 @@ def go(folder, *words, **more):
                cwd=folder, env=dict(os.environ, root=str(ROOT)), **more)
 
 
+def environment_for(program, node):
+    """The previous release knows no generated token, so it is given the file, as the change log says."""
+    file = node.root / "data/manager.token"
+    needs_it = str(program) != str(NEW) and node.alive() and "managerToken" not in node.options and file.exists()
+    return dict(os.environ, WK_MANAGERTOKEN_FILE=str(file)) if needs_it else None
+
+
 def command(program, node, *words, code=0):
-    return run(program, *words, "--config", node.config, code=code)
+    return run(program, *words, "--config", node.config, code=code, env=environment_for(program, node))
 
 
 def said(program, node, *words):
     """The output of a command, whatever its exit code is."""
     return subprocess.run([program, *words, "--config", node.config], text=True, stdout=subprocess.PIPE, stderr=subprocess.STDOUT,
-                          timeout=600, check=False).stdout
+                          timeout=600, check=False, env=environment_for(program, node)).stdout
 
 
 def launch(program, node):

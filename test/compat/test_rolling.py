@@ -118,6 +118,23 @@ class UnderLoad(Clusters):
 
 
 class Rolling(Clusters):
+    def test_a_cluster_without_a_token_rolls_forward_and_back(self) -> None:
+        """Its back-end sends the token from the moment that there is one, and the commands of each release serve their node."""
+        cluster = self.cluster(*[self.old.server] * 3, options={**self.old.options, "httpOpen": False})
+        first, old = cluster.nodes[0], self.old.server
+        for step, (program, index) in enumerate(((NEW, 1), (NEW, 0), (NEW, 2), (old, 1), (old, 0), (old, 2), (NEW, 0))):
+            start(program, cluster.nodes[index])
+            self.settle(cluster, self.old.level)
+            token = cluster.nodes[1].token
+            for node in cluster.nodes:
+                is_new = node.launched == str(NEW)
+                self.assertEqual([node.call("GET", "/route", headers={"token": given})[0] for given in (token, "")], [200, 401 if is_new else 200])
+                self.assertTrue(node.token == token or not is_new, "an upgraded node takes the token of the first")
+                verdict = srv.eventually(lambda node=node: command(node.launched, node, "status"), 60)
+                self.assertNotRegex(verdict, "retention|managerToken differs")
+            self.chat(cluster, f"chat{step}-")
+        self.assertNotIn(token, first.tail(1000))
+
     def test_the_new_program_tells_whether_an_old_node_may_be_stopped(self):
         def says(node, code, words):
             srv.eventually(lambda: self.assertIn(words, command(NEW, node, "status", "--ok-to-stop", code=code)), 60)

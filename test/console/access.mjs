@@ -6,7 +6,7 @@ import { eventually } from '../sdk/suite.mjs';
 import { Driver } from './driver.mjs';
 
 export async function withSingleNode(options, prepare, use) {
-  const node = await Server.one(options);
+  const node = await Server.one({ httpOpen: false, ...options });
   try {
     await prepare?.(node);
     await node.start();

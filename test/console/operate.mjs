@@ -62,7 +62,8 @@ export const membership = {
     await ui.sees('节点 1002 已离线');
     await ui.button('English').click();
     const traced = 'client_msg_no=before-the-kill&channel_id=support&channel_type=2';
-    await eventually('the slot has a leader', async () => (await fetch(`${site.cluster.nodes[0].api}/message/trace?${traced}`)).ok);
+    const headers = await site.cluster.credentials();
+    await eventually('the slot has a leader', async () => (await fetch(`${site.cluster.nodes[0].api}/message/trace?${traced}`, { headers })).ok);
     await ui.go(`/message?${traced}`);
     await ui.sees('no response from node 1002');
     await ui.screenshot('trace-incomplete');
@@ -72,7 +73,7 @@ export const membership = {
   },
 
   async a_replica_moves_after_a_node_joins({ site: { cluster }, ui, page }) {
-    const spare = await Server.one({});
+    const spare = await Server.one({ httpOpen: false });
     const [seed] = cluster.nodes;
     Object.assign(spare.options.cluster, {
       nodeId: 1004,
@@ -113,7 +114,7 @@ export const membership = {
     await ui.screenshot('drained');
     // The page may have heard it from a node that is ahead of this one.
     await eventually('node 1001 sees no replicas on 1003', async () => {
-      const { nodes } = await (await fetch(`${site.cluster.nodes[0].api}/cluster/status`)).json();
+      const { nodes } = await site.cluster.nodes[0].get('/cluster/status');
       return nodes.find((node) => node.id === 1003).replicas === 0;
     });
     await site.cluster.nodes[2].stop();

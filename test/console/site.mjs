@@ -60,6 +60,7 @@ export async function withSite(use) {
   process.env.WKIM_NODES = '3';
   const cluster = await Server.make({
     connIdleTime: '1h',
+    httpOpen: false,
     webhook: {
       httpAddr: `http://127.0.0.1:${RECEIVER_PORT}/hook`,
       secret: 'signing-secret',

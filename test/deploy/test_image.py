@@ -31,8 +31,9 @@ class Image(ImageTest):
         self.assertEqual(container.process.wait(120), code, container.log.read_text())
         return container.log.read_text()
 
-    def start(self, *arguments, **options):
-        container = self.create(*arguments, **options)
+    def start(self, *arguments, env=(), **options):
+        """The tests send without a token. The commands in the container still need the generated one."""
+        container = self.create(*arguments, env={"WK_HTTPOPEN": "true", **dict(env)}, **options)
         eventually(lambda: container.process.poll() is not None or http(f"{API}/health")[0] == 200, "the server")
         self.assertIsNone(container.process.poll(), container.log.read_text())
         uid = options.get("user", "10001").partition(":")[0]

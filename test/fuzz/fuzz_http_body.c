@@ -24,6 +24,7 @@
 #define BODY_MAX 65536 /* limits.maxHttpBody of this node */
 #define ANSWER_MAX ((size_t)64 << 20)
 
+#define TOKEN "9f3c1b7e5a0d4c68"
 #define CLIENT_FIELDS "Authorization: Bearer t\r\nX-WK-Uid: fuzz\r\nX-WK-Device-Flag: 1\r\n"
 
 static wkim_node *node;
@@ -107,7 +108,8 @@ static void start_node(void)
     WK_ASSERT(wkim_node_start(node) == WKIM_OK && wkim_node_wait_ready(node, 20000) == WKIM_OK);
     WK_ASSERT(wkim_user_token_set(node, wkim_str("fuzz"), wkim_str("t"), 1, 0, NULL, 0) == WKIM_OK);
     static const struct wk_log log = { WK_LOG_DEBUG, ignore_log, NULL };
-    const struct wk_http_host host = { .log = &log, .options.demo_dir = "build/web/chatdemo" };
+    const struct wk_http_host host = { .log = &log, .options.demo_dir = "build/web/chatdemo",
+                                       .generated_token = TOKEN };
     WK_ASSERT(wk_http_start(&http, node, cfg, &host, &err) == WKIM_OK);
     wkim_config_free(cfg);
     atexit(stop_node);
@@ -156,10 +158,14 @@ static size_t put_request(char *out, const struct wk_route *route, const uint8_t
         out[n++] = '?';
         n += put_url(out + n, query, query_n);
     }
+    static const char *const fields[WK_HTTP_SIDES] = {
+        [WK_SIDE_API] = "token: " TOKEN "\r\n", [WK_SIDE_MANAGER] = "", [WK_SIDE_DEMO] = "",
+        [WK_SIDE_CLIENT] = CLIENT_FIELDS};
+
     return n + (size_t)sprintf(out + n,
                                " HTTP/1.1\r\nHost: fuzz\r\nContent-Type: application/json\r\n"
                                "%sContent-Length: %zu\r\n\r\n",
-                               route->side != WK_SIDE_CLIENT ? "" : CLIENT_FIELDS,
+                               fields[route->side],
                                body_n);
 }
 

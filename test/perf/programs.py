@@ -84,6 +84,9 @@ class Program:
         return next(int(line.split()[1]) for line in lines if line.startswith(field + ":"))
 
 
+TOKEN_FILES = {}    # by HTTP port: where that node generates its token
+
+
 class Api:
     """One kept connection to an HTTP port."""
 
@@ -92,7 +95,10 @@ class Api:
         self.headers = {"Content-Type": "application/json", **({"token": token} if token else {})}
 
     def request(self, method, path, body=None, status=200):
-        self.connection.request(method, path, body, self.headers)
+        headers, file = self.headers, TOKEN_FILES.get(self.connection.port)
+        if path.startswith(("/cluster/", "/manager/v1/", "/slot/")) and file and file.exists():
+            headers = {"token": file.read_text(), **headers}    # httpOpen does not open these routes
+        self.connection.request(method, path, body, headers)
         response = self.connection.getresponse()
         text = response.read()
         if response.status != status:
@@ -134,10 +140,12 @@ class Node(Program):
             if pathlib.Path(program).resolve() == SERVER:  # 0.10.0 lacks the key, and behaves as with it
                 options["clientApi.onSockets"] = "true"
         self.program = program
+        TOKEN_FILES[self.http] = folder / "manager.token"
         super().__init__([str(program), *self.arguments(folder, options)], folder.with_suffix(".log"))
 
     def arguments(self, folder, options):
-        options = {**same_behaviour(self.program), **self.PRESET, **options}
+        door = {} if "managerToken" in options else {"httpOpen": "true"}    # the load clients send no token
+        options = {**same_behaviour(self.program), **door, **self.PRESET, **options}
         return ["--config", os.devnull, *(a for o in options.items() for a in ("--set", "%s=%s" % o))]
 
     def wait(self, seconds=20):

@@ -46,7 +46,7 @@ export async function freePorts(n) {
 }
 
 export class Server {
-  // options: lines of wk.yaml added to a quiet single node; null: a server with only WuKongIM's dialect, on
+  // options: lines of wk.yaml added to a quiet single node; null: a server with only WuKongIM's dialect and httpOpen, on
   // the default ports, which says itself where its clients go.
   static async make(options = {}) {
     const nodes = Number(process.env.WKIM_NODES ?? 1);
@@ -70,6 +70,7 @@ export class Server {
     s.options = {
       mode: 'release', rootDir: path.join(s.folder, 'root'), addr: `tcp://${tcp}`, wsAddr: s.ws,
       httpAddr: http, manager: { addr: manager }, demo: { on: false }, cluster: { nodeId: 1001, addr: `tcp://${cluster}` },
+      ...!options.managerToken && { httpOpen: true }, // WuKongIM's SDKs ask for /route without a token.
       ...withProfile(options),
     };
     await s.configure();
@@ -87,7 +88,7 @@ export class Server {
     const output = await open(this.output, 'a');
     const env = Object.fromEntries(Object.entries(process.env).filter(([k]) => !k.startsWith('WK_')));
     env.HOME = this.folder;
-    this.process = spawn(this.binary, this.configured ? ['--config', this.config] : ['--set', 'compat=wukongim2'],
+    this.process = spawn(this.binary, this.configured ? ['--config', this.config] : ['--set', 'compat=wukongim2', '--set', 'httpOpen=true'],
       { cwd: this.folder, env, stdio: ['ignore', output.fd, output.fd] });
     this.ended = new Promise((done) => {
       this.process.once('exit', (code, signal) => done(code ?? signal));
@@ -125,8 +126,19 @@ export class Server {
     return how;
   }
 
+  // The header with the token that the server has generated, if it has one.
+  async credentials() {
+    const { folder, options } = this.nodes?.[0] ?? this;
+    const file = path.resolve(folder, options?.rootDir ?? 'wukongim', 'manager.token');
+    return readFile(file, 'utf8').then((token) => ({ token }), () => ({}));
+  }
+
+  async get(route) {
+    return (await fetch(this.api + route, { headers: await this.credentials() })).json();
+  }
+
   async post(route, body) {
-    const answer = await fetch(this.api + route, { method: 'POST', body: JSON.stringify(body) });
+    const answer = await fetch(this.api + route, { method: 'POST', headers: await this.credentials(), body: JSON.stringify(body) });
     if (!answer.ok) throw new Error(`${route}: ${answer.status} ${await answer.text()}`);
     return answer.json();
   }

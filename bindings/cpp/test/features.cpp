@@ -534,6 +534,7 @@ static void services_form_a_cluster()
     CHECK(!Service::start(a));
     Service second = Service::start(b).value();
     CHECK(listens(7010) && listens(7022));
+    CHECK(first.token().value().size() == 64);
     CHECK(Cluster(second).discovery_providers().at(0).addresses == 1);
     say(second, "", room, "kept");
 

@@ -51,7 +51,7 @@ func (s server) start(variables ...string) func() {
 	process.Dir = s.dir
 	process.Env = []string{"WK_ROOTDIR=" + s.dir, "WK_ADDR=tcp://127.0.0.1:0", "WK_WSADDR=" + s.ws, "WK_HTTPADDR=" + s.api,
 		"WK_MANAGER_ON=false", "WK_DEMO_ON=false", "WK_TOKENAUTHON=true", "WK_CLUSTER_SLOTCOUNT=4",
-		"WK_CLIENTAPI_STREAMS=true", "WK_CLIENTAPI_ADDR=" + s.clientAPI}
+		"WK_HTTPOPEN=true", "WK_CLIENTAPI_STREAMS=true", "WK_CLIENTAPI_ADDR=" + s.clientAPI}
 	process.Env = append(process.Env, variables...)
 	ok(0, process.Start())
 	kill := func() { _, _ = process.Process.Kill(), process.Wait() }

@@ -37,7 +37,7 @@ def chat():
 assert wkim.__file__.startswith(sys.prefix), wkim.__file__
 with tempfile.TemporaryDirectory() as folder:
     config = pathlib.Path(folder, "wk.yaml")
-    config.write_text(f"rootDir: {folder}\nhttpAddr: 127.0.0.1:6001\nwsAddr: ws://127.0.0.1:6200\n"
+    config.write_text(f"rootDir: {folder}\nhttpAddr: 127.0.0.1:6001\nhttpOpen: true\nwsAddr: ws://127.0.0.1:6200\n"
                       "clientApi: {addr: '127.0.0.1:6400', page: true}\n")
     server = subprocess.Popen([sys.executable, "-m", "wkim", "--config", config])
     try:

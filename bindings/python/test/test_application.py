@@ -404,7 +404,7 @@ class Service(Folder):
             self.assertEqual(self.alice(USUAL_PORT).say("bob", "hello"), SUCCESS)
             api = http.client.HTTPConnection("127.0.0.1", 6001, timeout=LIMIT)
             self.addCleanup(api.close)
-            api.request("POST", "/user/onlinestatus", '["alice"]')
+            api.request("POST", "/user/onlinestatus", '["alice"]', {"token": service.token()})
             self.assertEqual(json.load(api.getresponse())[0]["uid"], "alice")
             self.file("limits: {maxPayload: many}")
             self.assertRaisesRegex(wkim.Error, "maxPayload", service.reload)

@@ -4,7 +4,7 @@ import ctypes
 import logging
 import threading
 import time
-from collections.abc import Iterator, Mapping
+from collections.abc import Callable, Iterator, Mapping
 from typing import Any, NamedTuple
 
 from . import _abi
@@ -123,11 +123,17 @@ class NativeService(Native):
             check(LIB.wkim_service_reload(self._service, config))
 
     def search(self, scope: int, request: str) -> bytes:
+        return self._text(LIB.wkim_service_search, scope, terminated(request))
+
+    def token(self) -> str:
+        return self._text(LIB.wkim_service_token).decode()
+
+    def _text(self, function: Callable[..., int], *arguments: object) -> bytes:
         text = ctypes.c_void_p()
         with self, self._control():
             if self.closed:
                 raise stopped()
-            check(LIB.wkim_service_search(self._service, scope, terminated(request), ctypes.byref(text)))
+            check(function(self._service, *arguments, ctypes.byref(text)))
         try:
             return ctypes.string_at(text.value or 0)
         finally:

@@ -657,6 +657,10 @@ class Service(ServiceCalls):
             raise Error(Err.ENOTFOUND, "the service has no listener %r, only %s" % (key, ", ".join(urls)))
         return urls[key]
 
+    async def token(self) -> str:
+        """What callers of the HTTP API send in the header `token`: managerToken, or else the one that the service has generated."""
+        return await self._aside(cast(NativeService, self._running()).token)
+
     async def reload(self) -> None:
         """Reads the file and the certificates again, and applies the keys that can change at run time.
         If the file is invalid, it raises ECONFIG and no key changes."""
@@ -669,7 +673,7 @@ class RemoteNode(ServiceCalls):
         async with RemoteNode("http://127.0.0.1:5001", token="secret") as node:
             await node.send("bob", "hello")
 
-    urls are the HTTP APIs of one cluster, and token is its managerToken.  ca_file has PEM certificates to trust in
+    urls are the HTTP APIs of one cluster, and token is its managerToken or its generated one.  ca_file has PEM certificates to trust in
     addition to the system's.  timeout limits a call, including its retries.
 
     `with` waits until a service answers.  Without it the node connects on its first call, and again after a fork.

@@ -1,6 +1,7 @@
 /* POST /rpc/v1/<function>: runs the calls of a remote node.  lib/remote/README has the format. */
 #include "http/answer.h"
 
+#include "config/generated.h"
 #include "http/api/fulltext.h"
 #include "http/auth/auth.h"
 #include "http/render.h"
@@ -209,9 +210,9 @@ static int rpc_start(struct wk_http_call *c, const struct wk_function *f, struct
     struct wk_arguments a = { 0 };
 
     for (size_t i = 0; i < WK_COUNT(for_operators); i++)
-        if (wk_slice_eq(r->params[0], wk_str(for_operators[i])) && !wk_auth_is_operator(r))
-            return wk_refuse(WKIM_ECONFIG, "this call needs managerToken on the server, or a "
-                                           "connection from its host");
+        if (wk_slice_eq(r->params[0], wk_str(for_operators[i])) && !wk_auth_has_token(r))
+            return wk_refuse(WKIM_ECONFIG, "httpOpen does not open this call: give the generated "
+                                           "managerToken of the file <rootDir>/" WK_TOKEN_FILE);
     if (!f)
         return rpc_start_query(r, &reader, in);
     if (repeated && !wkim_config_int(n->cfg, "message.idempotent"))

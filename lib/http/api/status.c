@@ -3,6 +3,7 @@
 
 #include "http/answer.h"
 #include "http/api/connz.h"
+#include "http/auth/auth.h"
 #include "http/decode.h"
 #include "http/metrics/figures.h"
 #include "http/probe.h"
@@ -320,7 +321,7 @@ static void status_put_varz(struct wk_jsonbuf *b, struct wk_http *h, const char 
     wk_jsonbuf_member_cstr(b, "tree_state", "");
     wk_jsonbuf_member_cstr(b, "api_url", at[WK_ADVERTISED_API]);
     wk_jsonbuf_member_cstr(b, "manager_uid", o->manager_uid);
-    wk_jsonbuf_member_u64(b, "manager_token_on", *o->token != 0);
+    wk_jsonbuf_member_u64(b, "manager_token_on", !wk_auth_token_is_generated(o));
     wk_jsonbuf_member_u64(b, "conversation_cache_count", 0);
 }
 

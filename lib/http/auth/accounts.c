@@ -4,6 +4,7 @@
 #include "base/folder.h"
 #include "base/mem.h"
 #include "base/secret.h"
+#include "config/generated.h"
 #include "crypto/crypto.h"
 #include "http/auth/jwt.h"
 #include "http/auth/password.h"
@@ -13,18 +14,15 @@
 
 #include <endian.h>
 #include <errno.h>
-#include <fcntl.h>
 #include <stdbool.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
 #include <sys/random.h>
 #include <sys/stat.h>
-#include <unistd.h>
 
 #define SECRET_BYTES (WK_CREDENTIAL_CHARS / 2)
 #define SIGNING_KEY_BYTES_MIN 16
-#define PATH_BYTES 4096
 #define GUEST "guest"
 #define GUEST_GRANTS "overview:r,node:r,slot:r,metrics:r"
 /* The guest's name in tokens.  No name in auth.users has a colon, so a token that anybody can get
@@ -140,66 +138,42 @@ static int account_read_secret(struct wk_accounts *a, const char *path, enum wk_
     return rc;
 }
 
-static void account_write_secret(const char *path, const char *text)
+static bool account_path(const wkim_config *cfg, enum wk_credential kind, char path[PATH_MAX])
 {
-    int fd = open(path, O_WRONLY | O_CREAT | O_TRUNC | O_CLOEXEC, 0600);
-    size_t n = strlen(text);
-
-    if (fd < 0)
-        return;
-    /* A file that was not written completely is removed, so that its part is never taken for a
-     * secret. */
-    if (fchmod(fd, 0600) != 0 || write(fd, text, n) != (ssize_t)n || fsync(fd) != 0)
-        (void)unlink(path);
-    close(fd);
-}
-
-static char *account_make_secret(void)
-{
-    uint8_t bytes[SECRET_BYTES];
-
-    return getrandom(bytes, sizeof(bytes), 0) == (ssize_t)sizeof(bytes) ? account_hex(bytes) : NULL;
-}
-
-static bool account_path(const wkim_config *cfg, enum wk_credential kind, char path[PATH_BYTES])
-{
-    const char *root = wkim_config_get(cfg, "rootDir");
-    const char *file =
-        kind == WK_CREDENTIAL_PASSWORD ? WK_ADMIN_PASSWORD_FILE : WK_SIGNING_KEY_FILE;
-
-    return root && *root && (size_t)snprintf(path, PATH_BYTES, "%s/%s", root, file) < PATH_BYTES;
+    return wk_generated_path(
+        cfg, kind == WK_CREDENTIAL_PASSWORD ? WK_ADMIN_PASSWORD_FILE : WK_SIGNING_KEY_FILE, path);
 }
 
 int wk_accounts_file_exists(const wkim_config *cfg, enum wk_credential kind)
 {
-    char path[PATH_BYTES];
+    char path[PATH_MAX];
 
     return account_path(cfg, kind, path) && wk_folder_has(path) != 0;
 }
 
 void wk_accounts_file_write(const wkim_config *cfg, enum wk_credential kind, const char *text)
 {
-    char path[PATH_BYTES];
+    char path[PATH_MAX];
 
     /* The text comes from another node.  One that the next start would refuse is not kept. */
     if (!account_secret_problem(kind, wk_secret_trim(wk_str(text))) &&
         account_path(cfg, kind, path))
-        account_write_secret(path, text);
+        (void)wk_generated_write(path, text);
 }
 
 /* That of a file in rootDir, which is made when there is none. */
 static int account_find_secret(struct wk_accounts *a, const wkim_config *cfg,
                                enum wk_credential kind, char **out)
 {
-    char path[PATH_BYTES];
+    char path[PATH_MAX], text[WK_GENERATED_CHARS + 1];
     const bool kept = account_path(cfg, kind, path);
     const int rc = kept ? account_read_secret(a, path, kind, out) : WKIM_ENOTFOUND;
 
     if (rc != WKIM_ENOTFOUND)
         return rc;
-    *out = account_make_secret();
+    *out = wk_generated_make(text) ? wk_strdup(text) : NULL;
     if (*out && kept)
-        account_write_secret(path, *out);
+        (void)wk_generated_write(path, *out);
     return *out ? WKIM_OK : WKIM_ENOMEM;
 }
 
@@ -209,7 +183,7 @@ int wk_accounts_file_check(const wkim_config *cfg, enum wk_credential kind)
                                 ? wkim_config_list(cfg, "auth.users", 0, NULL) != 0
                                 : *wkim_config_get(cfg, "jwt.secret") != '\0';
     struct wk_accounts scratch = {0};
-    char path[PATH_BYTES], *secret = NULL;
+    char path[PATH_MAX], *secret = NULL;
     struct stat st;
 
     /* A pipe can be read only once, which is left to the start. */

@@ -4,20 +4,19 @@
 
 #include "http/request.h"
 
-/* managerToken and then previousManagerToken, each with its NUL, so that a reload replaces both at
- * once.  Owned (wk_free); NULL without memory. */
-char *wk_auth_tokens(const wkim_config *cfg);
-enum wk_auth_result { WK_AUTH_ALLOWED, WK_AUTH_WRONG_TOKEN, WK_AUTH_NOT_LOCAL };
-/* A request must carry managerToken or the previous one in its `token` header.  A token that is not
- * set or is a published sample proves nothing, so it counts only for a direct request from this
- * machine that no foreign page has made, or with httpOpen. */
-enum wk_auth_result wk_auth_check(const struct wk_req *r);
-int wk_auth_allows(const struct wk_req *r); /* the result is WK_AUTH_ALLOWED */
-void wk_auth_refuse(struct wk_req *r);      /* answers a request that is not allowed */
-/* An admitted request on the API port has the token, or comes from this host. */
-int wk_auth_is_operator(const struct wk_req *r);
-/* Routes of operators are for holders of the token and for this host. 1 for all other routes. */
-int wk_auth_operator(const struct wk_req *r);
+/* managerToken, or else `generated`, and then previousManagerToken, in one block, so that a reload
+ * replaces both at once.  `root` is the absolute rootDir.  Owned (wk_free); NULL without memory. */
+char *wk_auth_tokens(const wkim_config *cfg, const char *generated, const char *root);
+bool wk_auth_token_is_generated(const struct wk_http_options *o);
+/* The `token` header has managerToken or the previous one.  Without a managerToken, it has the
+ * generated token of this node or of another member.  A published sample proves nothing, so it
+ * counts only for a direct request from this machine that no foreign page has made, or with
+ * httpOpen. */
+bool wk_auth_has_token(const struct wk_req *r);
+/* The request may use the API port: it has the token, or httpOpen waives a generated one.  That key
+ * does not open the routes of operators. */
+int wk_auth_allows(const struct wk_req *r);
+void wk_auth_refuse(struct wk_req *r); /* answers a request that is not allowed */
 /* The console account whose token the request carries (Authorization header, with or without
  * "Bearer ", or query), borrowed; NULL: none, not valid, not known. */
 const char *wk_auth_user(struct wk_req *r);

@@ -38,20 +38,6 @@ static int origin_is_foreign(const struct wk_head *h)
     return origin.p && !(host.n && origin_is_same(origin, host));
 }
 
-int wk_origin_is_local(const struct wk_head *h)
-{
-    static const char *const names[] = {"localhost", "127.0.0.1", "[::1]"};
-    wkim_slice host = wk_head_field(h, "Host");
-
-    for (size_t i = 0; i < sizeof(names) / sizeof(names[0]); i++) {
-        const size_t n = strlen(names[i]);
-
-        if (host.n >= n && !memcmp(host.p, names[i], n) && (host.n == n || host.p[n] == ':'))
-            return !origin_is_foreign(h);
-    }
-    return !wk_head_field(h, "Origin").p;
-}
-
 bool wk_origin_is_own(const struct wk_head *h)
 {
     /* A picture or a script is fetched without Origin. */

@@ -6,9 +6,6 @@
 
 #include <stdbool.h>
 
-/* The request names no origin, or this server by a name of the loopback interface.  Any other name
- * may belong to a site that has made it resolve to this host (DNS rebinding). */
-int wk_origin_is_local(const struct wk_head *h);
 /* 0: a call that changes something, from a page of another origin, which the browser sent without
  * asking first (OPTIONS), because its content type is one that forms have. */
 int wk_origin_allows(const struct wk_head *h);

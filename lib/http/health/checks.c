@@ -315,8 +315,8 @@ static void checks_doors(struct wk_monitor *m, long long id, json_t *list)
     }
     if (refused)
         wk_problem_add(list, WK_PROBLEM_API_REFUSED, id, refused,
-                       "node %lld has refused requests (%lld) from other machines, proxies or "
-                       "foreign pages, because it has no secret managerToken",
+                       "node %lld has no secret managerToken, and has refused requests (%lld) "
+                       "that lacked its generated token or came with a sample from elsewhere",
                        id, refused);
 }
 

@@ -26,7 +26,7 @@ static void audit_note_caller(struct wk_req *r)
         wk_req_client(r, address);
     r->client = address;
     r->actor = audit_is_login(r) ? "" : wk_auth_user(r);
-    if (!r->actor && *wk_req_options(r)->token && wk_auth_allows(r))
+    if (!r->actor && wk_auth_has_token(r))
         r->actor = "(managerToken)";
     if (!r->actor && r->listener->side == WK_SIDE_API)
         r->actor = "(anonymous)";

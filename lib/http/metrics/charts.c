@@ -84,7 +84,7 @@ static void chart_answer(struct wk_req *r, enum chart chart)
     uint64_t node = wk_req_query_u64(r, "node_id"), last = 0;
     struct wk_jsonbuf b;
 
-    if (!(*wk_req_options(r)->token && wk_auth_allows(r)) && !wk_auth_user(r)) {
+    if (!wk_auth_has_token(r) && !wk_auth_user(r)) {
         wk_answer_problem(r, 401, WK_JSON_TYPE, "Authorization header is required", NULL);
         return;
     }

@@ -327,6 +327,11 @@ int wk_retention_start(wkim_node *n, wk_retention_updated_fn updated, wkim_error
     return rc == WKIM_OK ? rc : wk_fail(err, WKIM_ENOMEM, "retention: out of memory");
 }
 
+struct wk_exchange *wk_retention_exchange(const wkim_node *n)
+{
+    return n->retention ? n->retention->exchange : NULL;
+}
+
 void wk_retention_free(wkim_node *n)
 {
     if (!n->retention)

@@ -5,6 +5,7 @@
 #include <wkim/node.h>
 
 struct im_deletion;
+struct wk_exchange;
 struct wk_members;
 
 /* Runs on a shard whenever the warnings may have changed. */
@@ -12,6 +13,8 @@ typedef void (*wk_retention_updated_fn)(wkim_node *n, const struct wk_members *m
 /* Call these two while the shard threads do not run.  They do nothing without a cluster. */
 int wk_retention_start(wkim_node *n, wk_retention_updated_fn updated, wkim_error *err);
 void wk_retention_free(wkim_node *n);
+/* The exchange of settings, which starts and ends with these two.  NULL without a cluster. */
+struct wk_exchange *wk_retention_exchange(const wkim_node *n);
 
 /* Whether the file says retention.on: true.  Only then do the node's own limits apply, and those
  * that channels got while retention was off. */

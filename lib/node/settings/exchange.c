@@ -50,8 +50,10 @@ struct wk_exchange {
     _Atomic bool saving, unsaved;
     bool save_failed;
 
-    pthread_mutex_t lock; /* of what follows */
-    uint64_t version;     /* of this node's metadata */
+    pthread_mutex_t lock;                   /* of what follows */
+    uint64_t version;                       /* of this node's metadata */
+    uint16_t members[WK_MEMBERS_NODES_MAX]; /* those that are not removed, in the order of ids */
+    uint32_t n_members;
     struct entry entries[WK_NODES_MAX];
     struct contact contacts[WK_NODES_MAX];
 };
@@ -341,6 +343,110 @@ static void exchange_note_digests(struct wk_exchange *x)
     pthread_mutex_unlock(&x->lock);
 }
 
+/* ---- generated tokens ------------------------------------------------------------------------ */
+
+static void exchange_note_members(struct wk_exchange *x, const struct wk_members *m)
+{
+    pthread_mutex_lock(&x->lock);
+    x->n_members = 0;
+    for (const struct wk_members_node *o = m->nodes; o < m->nodes + m->n_nodes; o++)
+        if (o->state != WK_MEMBERS_REMOVED && x->n_members < WK_MEMBERS_NODES_MAX)
+            x->members[x->n_members++] = o->id;
+    pthread_mutex_unlock(&x->lock);
+}
+
+/* The first message must have the token, or the members would refuse it during each restart.  A
+ * node that remembers the token of another has had its own, and its operator has deleted that. */
+static int exchange_begin_tokens(struct wk_exchange *x)
+{
+    uint64_t *own = x->entries[x->self].values;
+    struct wk_token token;
+    struct wk_members m;
+
+    if (wk_control_document(x->node->control, &m) != WKIM_OK)
+        return WKIM_ENOMEM;
+    exchange_note_members(x, &m);
+    wk_members_fini(&m);
+    for (uint16_t id = 1; id < WK_NODES_MAX; id++)
+        own[WK_SHARED_TOKEN_SETTLED] |= x->entries[id].values[WK_SHARED_TOKEN] != 0;
+    if (x->node->in_service && !*wkim_config_get(x->node->cfg, "managerToken") &&
+        wk_token_read(x->node->cfg, &token) == WKIM_OK)
+        wk_shared_set_token(own, wk_str(token.text));
+    return WKIM_OK;
+}
+
+bool wk_exchange_has_token(struct wk_exchange *x, wkim_slice token)
+{
+    bool has = false;
+
+    pthread_mutex_lock(&x->lock);
+    for (uint32_t i = 0; !has && i < x->n_members; i++)
+        has = wk_shared_token_is(x->entries[x->members[i]].values, token);
+    pthread_mutex_unlock(&x->lock);
+    return has;
+}
+
+void wk_exchange_set_token(struct wk_exchange *x, const struct wk_token *token)
+{
+    struct entry *own = &x->entries[x->self];
+
+    pthread_mutex_lock(&x->lock);
+    own->stamp += strcmp(wk_shared_token(own->values).text, token->text) != 0;
+    wk_shared_set_token(own->values, wk_str(token->text));
+    pthread_mutex_unlock(&x->lock);
+}
+
+bool wk_exchange_has_heard_all(struct wk_exchange *x)
+{
+    pthread_mutex_lock(&x->lock);
+    bool has_heard = x->n_members > 0;
+
+    for (uint32_t i = 0; has_heard && i < x->n_members; i++) {
+        const uint16_t id = x->members[i];
+
+        has_heard =
+            id == x->self || x->contacts[id].link || !wk_cluster_member_link(x->node->cluster, id);
+    }
+    pthread_mutex_unlock(&x->lock);
+    return has_heard;
+}
+
+/* That of the first settled member.  Nodes that start together all choose the first of theirs. */
+static const struct entry *exchange_cluster_token(const struct wk_exchange *x)
+{
+    const struct entry *first = NULL;
+
+    for (uint32_t i = 0; i < x->n_members; i++) {
+        const struct entry *e = &x->entries[x->members[i]];
+
+        if (e->values[WK_SHARED_TOKEN] && e->values[WK_SHARED_TOKEN_SETTLED])
+            return e;
+        if (e->values[WK_SHARED_TOKEN] && !first)
+            first = e;
+    }
+    return first;
+}
+
+bool wk_exchange_settle_token(struct wk_exchange *x, bool is_new, struct wk_token *token)
+{
+    struct entry *own = &x->entries[x->self];
+    const struct wk_token before = *token;
+
+    pthread_mutex_lock(&x->lock);
+    const bool adopts = is_new && *token->text && !own->values[WK_SHARED_TOKEN_SETTLED];
+    const struct entry *chosen = adopts ? exchange_cluster_token(x) : NULL;
+
+    if (chosen)
+        *token = wk_shared_token(chosen->values);
+    if (*token->text) {
+        wk_shared_set_token(own->values, wk_str(token->text));
+        own->values[WK_SHARED_TOKEN_SETTLED] = 1;
+        own->stamp++;
+    }
+    pthread_mutex_unlock(&x->lock);
+    return strcmp(before.text, token->text) != 0;
+}
+
 /* ---- life ------------------------------------------------------------------------------------ */
 
 static void exchange_tick(struct wk_timer *t)
@@ -355,6 +461,7 @@ static void exchange_tick(struct wk_timer *t)
     if (x->node->closing || wk_control_document(x->node->control, &m) != WKIM_OK)
         return;
     exchange_note_digests(x);
+    exchange_note_members(x, &m);
     x->on_tick(x->user, &m, shard->now_ms);
     const bool is_member = exchange_is_member(x, &m);
 
@@ -392,6 +499,8 @@ int wk_exchange_start(struct wk_exchange **out, wkim_node *n, const uint64_t own
     e->stamp = claim.boot;
     exchange_note_digests(x);
     exchange_load(x);
+    if (exchange_begin_tokens(x) != WKIM_OK)
+        return WKIM_ENOMEM;
     wk_node_relay_serve(n, WK_RELAY_RETENTION, exchange_answer, x);
     return wk_timer_arm(&n->shards->timers, &x->tick, x->started_ms + FIRST_TICK_MS);
 }

@@ -1,5 +1,5 @@
-/* The exchange of settings between the members of a cluster.  All of it runs on shard 0, or while
- * the shard threads do not run. */
+/* The exchange of settings between the members of a cluster.  Except for the tokens, all of it runs
+ * on shard 0, or while the shard threads do not run. */
 #ifndef WK_NODE_SETTINGS_EXCHANGE_H
 #define WK_NODE_SETTINGS_EXCHANGE_H
 #include <wkim/node.h>
@@ -29,4 +29,15 @@ typedef void wk_exchange_values_fn(void *user, uint16_t node,
                                    const uint64_t values[WK_SHARED_KEYS]);
 uint16_t wk_exchange_collect(struct wk_exchange *x, const struct wk_members *m, uint64_t now_ms,
                              wk_exchange_values_fn each, void *user);
+
+/* The generated managerTokens of the members (service/token.c).  Any thread. */
+
+/* Whether a current member has this token. */
+bool wk_exchange_has_token(struct wk_exchange *x, wkim_slice token);
+void wk_exchange_set_token(struct wk_exchange *x, const struct wk_token *token);
+/* Whether every member that is linked has told its values. */
+bool wk_exchange_has_heard_all(struct wk_exchange *x);
+/* Makes *token this node's for good.  If it `is_new`, and the node has never known another
+ * member's, the cluster's token takes its place.  Returns whether *token has changed. */
+bool wk_exchange_settle_token(struct wk_exchange *x, bool is_new, struct wk_token *token);
 #endif

@@ -5,6 +5,8 @@
  * knows, and ignores the rest.  The stored entries of early releases end before the digests. */
 #include "node/settings/shared.h"
 
+#include <string.h>
+
 #include "base/cursor.h"
 #include "base/error.h"
 
@@ -42,4 +44,33 @@ bool wk_shared_get(wkim_slice bytes, uint64_t *values, size_t n, wkim_slice *dig
     /* The entries that 0.9.0 stored have only the first of the two keys of retention.on. */
     values[WK_SHARED_NOT_OFF] |= values[WK_SHARED_ON];
     return !in.bad;
+}
+
+void wk_shared_set_token(uint64_t values[WK_SHARED_KEYS], wkim_slice token)
+{
+    WK_ASSERT(token.n <= WK_GENERATED_CHARS);
+    memset(values + WK_SHARED_TOKEN, 0, WK_GENERATED_CHARS);
+    for (size_t i = 0; i < token.n; i++)
+        values[WK_SHARED_TOKEN + i / 8] |= (uint64_t)token.p[i] << (i % 8 * 8);
+}
+
+struct wk_token wk_shared_token(const uint64_t values[WK_SHARED_KEYS])
+{
+    struct wk_token token = { 0 };
+
+    for (size_t i = 0; i < WK_GENERATED_CHARS; i++)
+        token.text[i] = (char)(values[WK_SHARED_TOKEN + i / 8] >> (i % 8 * 8));
+    return token;
+}
+
+bool wk_shared_token_is(const uint64_t values[WK_SHARED_KEYS], wkim_slice token)
+{
+    uint64_t given[WK_SHARED_KEYS], differs = 0;
+
+    if (!values[WK_SHARED_TOKEN] || token.n > WK_GENERATED_CHARS)
+        return false;
+    wk_shared_set_token(given, token);
+    for (size_t k = WK_SHARED_TOKEN; k < WK_SHARED_TOKEN + WK_SHARED_TOKEN_VALUES; k++)
+        differs |= given[k] ^ values[k];
+    return !differs;
 }

@@ -2,6 +2,9 @@
 #ifndef WK_NODE_SETTINGS_SHARED_H
 #define WK_NODE_SETTINGS_SHARED_H
 #include "base/buf.h"
+#include "config/generated.h"
+
+#define WK_SHARED_TOKEN_VALUES (WK_GENERATED_CHARS / 8)
 
 /* ../removal/retention.c chooses among the members' values.  The order is stored and sent, so a new
  * key goes at the end.  It reads as 0 from a node that lacks it, and in an entry that such a node
@@ -22,7 +25,10 @@ enum wk_shared {
     WK_SHARED_NOT_OFF,     /* retention.on, which is true by default */
     WK_SHARED_FIRST_START, /* a Unix time, see config/first_start.h */
     WK_SHARED_EVENTS,      /* the webhook events that the node sends, as bits */
-    WK_SHARED_KEYS
+    /* The rest is unknown to 0.10.0, and no matter for retention. */
+    WK_SHARED_TOKEN_SETTLED, /* the node will not exchange its token for another member's */
+    WK_SHARED_TOKEN,         /* the bytes of its generated managerToken, padded with zeros */
+    WK_SHARED_KEYS = WK_SHARED_TOKEN + WK_SHARED_TOKEN_VALUES
 };
 
 /* Appends `n` values, which are at least those up to WK_SHARED_EVENTS, and compare.c's digests. */
@@ -30,4 +36,11 @@ void wk_shared_put(struct wk_buf *out, const uint64_t *values, size_t n, wkim_sl
 /* Reads `n` values, and skips any further ones.  The digests are borrowed from `bytes`.  Returns
  * false if the bytes are malformed. */
 bool wk_shared_get(wkim_slice bytes, uint64_t *values, size_t n, wkim_slice *digests);
+
+/* Stores a token of at most WK_GENERATED_CHARS bytes in the values from WK_SHARED_TOKEN on. */
+void wk_shared_set_token(uint64_t values[WK_SHARED_KEYS], wkim_slice token);
+struct wk_token wk_shared_token(const uint64_t values[WK_SHARED_KEYS]);
+/* Whether the values have a token, and it is this one.  The time does not tell where they differ.
+ */
+bool wk_shared_token_is(const uint64_t values[WK_SHARED_KEYS], wkim_slice token);
 #endif

@@ -124,7 +124,7 @@ class Settings:
             )
         if not is_loopback(self.new["httpAddr"]):
             self.report.warn(
-                f"other machines could use the HTTP API at {self.new['httpAddr']}, but now get 403",
+                f"other machines could use the HTTP API at {self.new['httpAddr']}, but now need a token",
                 "set a managerToken and send it from your back-end, or set httpOpen: true to let anybody read and change everything",
             )
 

@@ -153,6 +153,11 @@ class Config:
     def root_dir(self) -> Path:
         return Path(self.get("rootDir") or ROOT_DIR)
 
+    def api_token(self) -> str:
+        """The managerToken, or else the token that the node has generated."""
+        generated = self.root_dir / "manager.token"
+        return self.get("managerToken") or (generated.read_text("utf-8-sig").strip() if generated.exists() else "")
+
     @property
     def data_dir(self) -> Path:
         return Path(self.get("dataDir") or self.root_dir / "data")

@@ -127,7 +127,7 @@ class Api:
 def local_api(config: Config) -> Api:
     host, _, port = config.get("httpAddr").rpartition(":")
     host = "127.0.0.1" if host in ("", "0.0.0.0", "[::]") else host
-    return Api(f"http://{host}:{port or API_PORT}", {"token": config.get("managerToken")})
+    return Api(f"http://{host}:{port or API_PORT}", {"token": config.api_token()})
 
 
 def client_api(url: str, uid: str, token: str, route: Route = BY_NAME) -> Api:

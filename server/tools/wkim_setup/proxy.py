@@ -114,7 +114,7 @@ def choose_backends(state: State, added: list[str], removed: list[str]) -> None:
 
 def check_api(state: State, config: Config) -> None:
     if not config.get("managerToken"):
-        raise system.Failure(f"--backend needs a managerToken in {config.layout.config}, or the API would be open to those addresses")
+        raise system.Failure(f"--backend needs a managerToken in {config.layout.config}, which back-ends on other machines can be given")
     needed = f"{state.address or '127.0.0.1'}:{API_PORT}"
     if config.get("httpAddr") not in (needed, f"0.0.0.0:{API_PORT}", f"[::]:{API_PORT}", f":{API_PORT}", ""):
         raise system.Failure(f"for --backend, Caddy has to reach the HTTP API. Set httpAddr to {needed} in {config.layout.config}, "

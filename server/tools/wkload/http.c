@@ -163,7 +163,9 @@ int http_call(struct load *l, struct http *h, const char *path, const char *json
     if (status < 0)
         load_fail(l, FAIL_SETUP, "%s", h->error);
     else if (status == 401)
-        load_fail(l, FAIL_SETUP, "POST %s needs the server's managerToken in WKIM_TOKEN", path);
+        load_fail(l, FAIL_SETUP,
+                  "POST %s needs the server's managerToken in WKIM_TOKEN, or the generated one of "
+                  "<rootDir>/manager.token", path);
     else
         load_fail(l, FAIL_SETUP, "POST %s: %d %.400s", path, status, h->body);
     return -1;

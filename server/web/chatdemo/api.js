@@ -114,13 +114,19 @@ class OpenApi {
 
   // Sends a request of the client API to the back-end's port, which wants the user in the body.
   // There only the back-end may delete a history, so clearing a room names no user.
-  fetch = async (url, { method, body, headers, signal }) => {
+  // A 401 of that port is about the back-end's token, so it must not end the user's session.
+  fetch = async (url, init) => {
+    const answer = await this.forward(url, init);
+    return answer.status === 401 ? new Response(JSON.stringify({ msg: (await answer.json()).msg }), { status: 403 }) : answer;
+  };
+
+  forward(url, { method, body, headers, signal }) {
     if (!body) return fetch(url, { signal });
     const uid = decodeURIComponent(headers['X-WK-Uid']);
     const user = url.endsWith('search') ? { uid } : { uid, login_uid: uid, enforce: true };
     const actor = url.endsWith('/messages/retention') ? {} : user;
     return fetch(url, { method, signal, headers: { 'Content-Type': 'application/json' }, body: JSON.stringify({ ...JSON.parse(body), ...actor }) });
-  };
+  }
 
   // A set of those who are.
   async online(uids) {

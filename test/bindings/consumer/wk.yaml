@@ -1,6 +1,7 @@
 addr: tcp://127.0.0.1:5100
 wsAddr: ws://127.0.0.1:5200
 httpAddr: 127.0.0.1:5001
+managerToken: the-back-end
 external:
   ip: 127.0.0.1
 manager:

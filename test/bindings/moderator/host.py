@@ -57,7 +57,7 @@ class Host:
     async def main(self, taker, *ways):
         judge = self.judge if taker == "asyncio" else lambda offer: asyncio.run(self.judge(offer))
         options = {"config": {"rootDir": "data", "cluster.slotCount": 2, "addr": "tcp://127.0.0.1:7100",
-                              "httpAddr": "127.0.0.1:7101", "tokenAuthOn": False},
+                              "httpAddr": "127.0.0.1:7101", "httpOpen": True, "tokenAuthOn": False},
                    "on_login": judge, "on_send": judge, "admit_timeout": 30}
         if taker == "asyncio":
             async with wkim.Service(**options) as node:

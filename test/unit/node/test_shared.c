@@ -81,12 +81,29 @@ static void a_stored_entry_of_0_9_is_read_and_a_cut_one_refused(void **state)
     wk_buf_fini(&bytes);
 }
 
+static void a_token_matches_only_whole_and_none_matches_nothing(void **state)
+{
+    static const char longest[] =
+        "0123456789abcdef0123456789abcdef0123456789abcdef0123456789abcdef+";
+    uint64_t values[WK_SHARED_KEYS] = { 0 };
+    (void)state;
+
+    assert_false(wk_shared_token_is(values, WK_LIT("")));
+    for (size_t n = WK_GENERATED_CHARS; n >= 16; n--) {
+        wk_shared_set_token(values, wk_slice(longest, n));
+        assert_true(wk_slice_eq(wk_str(wk_shared_token(values).text), wk_slice(longest, n)));
+        for (size_t given = 0; given < sizeof(longest); given++)
+            assert_int_equal(wk_shared_token_is(values, wk_slice(longest, given)), given == n);
+    }
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(a_release_with_more_keys_reads_0_10),
         cmocka_unit_test(more_keys_only_append_to_the_bytes_of_0_10),
         cmocka_unit_test(a_stored_entry_of_0_9_is_read_and_a_cut_one_refused),
+        cmocka_unit_test(a_token_matches_only_whole_and_none_matches_nothing),
     };
 
     return cmocka_run_group_tests(tests, NULL, NULL);

@@ -36,6 +36,7 @@ struct host {
     struct event_base *base; /* of the webhook receiver */
     struct evhttp *receiver;
     struct evbuffer *events; /* the bodies that it has received */
+    char *token;             /* the one that the service had when it first served */
     char *answer;            /* body of the last HTTP response */
 };
 
@@ -119,6 +120,7 @@ static int teardown(void **state)
         evbuffer_free(h->events);
         event_base_free(h->base);
         free(h->answer);
+        wkim_text_free(h->token);
         for (int i = 0; i < PORTS; i++)
             close(h->reservation[i]);
         tmpdir_remove(&h->dir);
@@ -168,14 +170,18 @@ static int start(struct host *h, int timeout_ms)
 
     if (!h->service)
         assert_int_equal(wkim_service_new(&h->service, h->config, &options), WKIM_OK);
-    return wkim_service_start(h->service, timeout_ms);
+    const int rc = wkim_service_start(h->service, timeout_ms);
+
+    if (rc == WKIM_OK && !h->token)
+        assert_int_equal(wkim_service_token(h->service, &h->token), WKIM_OK);
+    return rc;
 }
 
 /* The HTTP status, or 0 if the port is closed. */
 static long request(struct host *h, int port, const char *path, const char *body)
 {
     CURL *curl = curl_easy_init();
-    char url[200];
+    char url[200], field[100];
     long status = 0;
     size_t n;
 
@@ -186,12 +192,16 @@ static long request(struct host *h, int port, const char *path, const char *body
     curl_easy_setopt(curl, CURLOPT_PROXY, "");
     curl_easy_setopt(curl, CURLOPT_TIMEOUT_MS, (long)WAIT_MS);
     curl_easy_setopt(curl, CURLOPT_WRITEDATA, out);
+    snprintf(field, sizeof(field), "token: %s", h->token ? h->token : "");
+    struct curl_slist *fields = curl_slist_append(NULL, field);
+    curl_easy_setopt(curl, CURLOPT_HTTPHEADER, fields);
     if (body)
         curl_easy_setopt(curl, CURLOPT_POSTFIELDS, body);
     const CURLcode rc = curl_easy_perform(curl);
     assert_true(rc == CURLE_OK || rc == CURLE_COULDNT_CONNECT);
     curl_easy_getinfo(curl, CURLINFO_RESPONSE_CODE, &status);
     curl_easy_cleanup(curl);
+    curl_slist_free_all(fields);
     assert_int_equal(fclose(out), 0);
     return status;
 }
@@ -266,7 +276,25 @@ static void a_joining_service_restarts_its_node_by_itself(void **state)
     uint32_t slots = 0;
     wkim_node_slots_ready(wkim_service_node(joiner->service), &slots);
     assert_int_equal(slots, 4);
-    assert_int_equal(send_message(joiner, "no-token"), 401);
+    assert_string_equal(joiner->token, "set-while-waiting");
+    assert_int_equal(send_message(joiner, "its-token"), 200);
+}
+
+static void the_generated_token_is_read_from_the_service_or_its_folder(void **state)
+{
+    struct host *a = *state, *b = a + 1;
+    char *token;
+
+    assert_int_equal(wkim_config_token(a->config, &token), WKIM_ENOTFOUND);
+    assert_non_null(strstr(wkim_last_error()->text, "node/manager.token"));
+    assert_int_equal(start(a, WAIT_MS), WKIM_OK);
+    assert_int_equal(wkim_config_token(a->config, &token), WKIM_OK);
+    assert_string_equal(token, a->token);
+    b->token = token;
+    assert_int_equal(start(b, WAIT_MS), WKIM_OK);
+    assert_int_equal(send_message(b, "with-the-token-of-a"), 401);
+    assert_int_equal(wkim_service_stop(a->service, WAIT_MS), WKIM_OK);
+    assert_int_equal(wkim_service_token(a->service, &token), WKIM_ESTOPPED);
 }
 
 static void a_reload_adds_the_manager_token_but_never_drops_it(void **state)
@@ -275,7 +303,7 @@ static void a_reload_adds_the_manager_token_but_never_drops_it(void **state)
 
     assert_int_equal(start(h, WAIT_MS), WKIM_OK);
     set(h, "managerToken", "secret");
-    assert_int_equal(send_message(h, "open"), 200);
+    assert_int_equal(send_message(h, "generated"), 200);
     assert_int_equal(wkim_service_reload(h->service, h->config), WKIM_OK);
     assert_int_equal(send_message(h, "closed"), 401);
     assert_int_equal(wkim_service_reload(h->service, without_token->config), WKIM_ECONFIG);
@@ -397,13 +425,17 @@ static wkim_node *remote_of(const struct host *first, const struct host *second)
 {
     char urls[80];
     const int used = snprintf(urls, sizeof(urls), "http://127.0.0.1:%d", first->port[API]);
-    const wkim_remote_options options = { .size = sizeof(options), .urls = urls };
+    char *token;
     wkim_node *n;
+
+    assert_int_equal(wkim_service_token(first->service, &token), WKIM_OK);
+    const wkim_remote_options options = { .size = sizeof(options), .urls = urls, .token = token };
 
     if (second)
         snprintf(urls + used, sizeof(urls) - (size_t)used, ",http://127.0.0.1:%d",
                  second->port[API]);
     assert_int_equal(wkim_remote_new(&n, &options), WKIM_OK);
+    wkim_text_free(token);
     return n;
 }
 
@@ -472,6 +504,7 @@ int main(void)
     const struct CMUnitTest tests[] = {
         TEST(two_services_have_their_own_http_and_webhooks),
         TEST(a_joining_service_restarts_its_node_by_itself),
+        TEST(the_generated_token_is_read_from_the_service_or_its_folder),
         TEST(a_reload_adds_the_manager_token_but_never_drops_it),
         TEST(a_previous_secret_needs_the_new_one),
         TEST(a_placeholder_stops_a_plain_node),

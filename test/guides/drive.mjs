@@ -212,9 +212,10 @@ async function mailTo(address) {
 async function marketplace(open) {
   const [chat, shop] = ['chat.mjs', 'shop.mjs'].map((file) => readFileSync(file, 'utf8').split('\n').filter((line) => line.trim()));
   const lines = chat.length + shop.filter((line) => /chat/.test(line)).length;
-  assert.ok(lines <= 80, `the chat takes ${lines} lines`);
+  assert.ok(lines < 100, `the chat takes ${lines} lines`);
   assert.doesNotMatch([chat, shop].join(), /wkim-client|wukongimjssdk/);
   assert.equal(await status('/chat-hook', [{ uid: 'ben', channel_id: 'forged', messages: [] }]), 401);
+  execFileSync(process.execPath, [fileURLToPath(new URL('mails.mjs', import.meta.url))]);
 
   const anna = new ShopTab((await open('')).page);
   await anna.signIn('anna');

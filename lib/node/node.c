@@ -32,6 +32,7 @@
 #include "node/files/dir.h"
 #include "node/files/owner.h"
 #include "node/jobs/runner.h"
+#include "node/notify/reminders.h"
 #include "node/hook.h"
 #include "node/peers/level.h"
 #include "node/peers/last_members.h"
@@ -739,7 +740,8 @@ int wk_node_start_watched(wkim_node *n, const struct wk_start_watch *watch)
         rc = wk_file_owner_new(n, err);
     if (rc == WKIM_OK)
         rc = node_start(n, watch, err);
-    if (rc == WKIM_OK && (wk_eraser_add(n) != WKIM_OK || wk_file_deleter_add(n) != WKIM_OK))
+    if (rc == WKIM_OK && (wk_eraser_add(n) != WKIM_OK || wk_file_deleter_add(n) != WKIM_OK ||
+                          wk_reminders_add(n) != WKIM_OK))
         rc = wk_fail(err, WKIM_ENOMEM, "background jobs: out of memory");
     if (rc == WKIM_OK)
         rc = wk_file_check_start(n, err);

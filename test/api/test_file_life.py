@@ -424,16 +424,15 @@ class InBucket(WithBucket):
         self.await_kept({file})
         self.assertEqual(self.link(file), ENDED)
 
-    def test_a_deletion_is_repeated_and_reported_until_it_succeeds(self) -> None:
+    def test_a_refusal_is_in_the_verdict_until_it_ends(self) -> None:
+        """test/unit/sim/test_jobs.c has the retries and the kills."""
         self.start(deleteAfter="1s")
         files = [self.upload() for _ in range(5)]
         stuck = self.bucket.refuses = min(files)
         self.backend.ok("/message/revoke", message_id=self.send(*files))
         self.await_kept({stuck})
         srv.eventually(lambda: self.assertIn("403 AccessDenied", troubles(self.server).get("attachments_backlog", "")))
-        self.server.kill()
-        self.server.start()
-        srv.wait_for(lambda: self.metric("wkim_files_deleting") == 1)
+        self.assertGreater(self.metric('wkim_job_failures_total{name="deletion"}'), 0)
         self.bucket.refuses = "list-type"
         self.await_kept(set())
         srv.wait_for(lambda: not troubles(self.server))

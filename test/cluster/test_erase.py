@@ -175,25 +175,18 @@ class ThreeNodes(three.Running, Erasing):
         self.expect_erased(admin)
         self.expect_scrubbed(cluster.nodes[:2])
 
-    def test_the_task_survives_the_loss_of_its_leader(self):
+    def test_a_node_that_has_missed_an_erasure_is_scrubbed(self):
+        """test/unit/sim/test_jobs.c kills nodes during erasures."""
         cluster = self.server = self.serve(OPTIONS)
-        admin = Manager(cluster.nodes, "admin")
         self.populate()
-        self.populate_others()
-        self.flood(6000)
-        leader = cluster.nodes[admin.get("cluster")["slots"][0]["leader"] - three.FIRST_ID]
-        progress = admin.call("POST", "user/erase", uid="ann")[1]
-        self.erase_others(admin)
-        for _ in range(100000):     # without pauses, so that the kill comes before the end
-            if progress["messages"]:
-                break
-            progress = admin.get("user/erase", uid="ann")
-        leader.kill()
+        cluster.settle()
+        absent = cluster.nodes[0]
+        absent.kill()
         admin = Manager(cluster.up, "admin")
-        self.await_others(admin)
+        srv.eventually(lambda: self.assertEqual(admin.call("POST", "user/erase", uid="ann")[0], 202))
         self.expect_erased(admin)
         srv.eventually(lambda: self.assertTrue(any("user_erased" in node.tail(1000) for node in cluster.up)))
         self.expect_scrubbed(cluster.up)
-        leader.start(60)
-        self.expect_scrubbed([leader])
-        self.expect_erased(Manager([leader], "admin"))
+        absent.start(60)
+        self.expect_scrubbed([absent])
+        self.expect_erased(Manager([absent], "admin"))

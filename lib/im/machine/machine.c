@@ -132,7 +132,6 @@ static void machine_work_stop(struct im_slot *is)
         is->im->opt.on_close(is->im->opt.user, wk_slot_id(is->slot));
     im_keep_close(is);
     im_feed_unlead(is);
-    im_remind_unlead(is);
     im_events_drop_all(is);
     im_source_close(is);
     im_pace_unlead(is);
@@ -207,7 +206,6 @@ static void machine_slot_close(void *user, struct wk_slot *slot)
         return;
     im_keep_close(is);
     im_feed_unlead(is);
-    im_remind_unlead(is);
     im_events_drop_all(is);
     im_anchors_close(is);
     im_restore_news_stop(is);

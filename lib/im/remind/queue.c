@@ -4,7 +4,6 @@
 #include "im/channel/channel.h"
 #include "im/remind/remind.h"
 
-#define BATCH_ROWS 32
 #define OFF_KEEP_MS 86400000
 #define AHEAD_MS_MAX 60000 /* A period ends at most so far in the future. */
 
@@ -45,6 +44,20 @@ int im_remind_later_apply(struct im_slot *is, struct wk_txn *txn, const struct i
     return queue_write(is, txn, &period, cmd->in);
 }
 
+bool im_remind_later_applied(struct im_slot *is, const struct im_command *cmd)
+{
+    struct im_remind_period period;
+
+    if (im_remind_period_decode(&period, cmd->in) == WKIM_OK)
+        is->reminders.first_ms = MIN(is->reminders.first_ms, period.until_ms);
+    return true;
+}
+
+void im_remind_lead(struct im_slot *is)
+{
+    is->reminders.first_ms = 0;
+}
+
 int im_remind_done_apply(struct im_slot *is, struct wk_txn *txn, const struct im_command *cmd)
 {
     struct wk_cursor periods = wk_cursor(cmd->in);
@@ -72,6 +85,13 @@ uint64_t im_remind_queue_due_in_ms(const struct im *im, uint64_t until_ms)
     return until_ms + wait_ms - now_ms;
 }
 
+uint64_t im_remind_queue_first_not_due_ms(const struct im *im)
+{
+    const uint64_t now_ms = im_wall_ms(im);
+
+    return now_ms - MIN(now_ms, queue_wait_ms(im)) + 1;
+}
+
 struct scan {
     const struct im *im;
     struct wk_buf periods;
@@ -88,7 +108,7 @@ static int queue_scan_row(void *arg, wkim_slice key, wkim_slice value)
     if (im_remind_period_decode(&period, value) != WKIM_OK)
         return WKIM_ECORRUPT;
     const bool due = !im_remind_queue_due_in_ms(s->im, period.until_ms);
-    if (due && s->rows++ < BATCH_ROWS) {
+    if (due && s->rows++ < IM_REMIND_BATCH_ROWS) {
         wk_buf_bytes(&s->periods, value.p, value.n);
         return WKIM_OK;
     }
@@ -111,8 +131,34 @@ static void queue_scan(struct im_slot *is, struct wk_call *c)
     wk_buf_fini(&s.periods);
 }
 
+/* A row can land behind the caller's position, because its command was slow or the clock has gone
+ * back.  The scan then begins there instead. */
+static int queue_include_late_rows(struct im_slot *is, struct wk_call *c)
+{
+    struct wk_buf first = WK_BUF_INIT, in = WK_BUF_INIT;
+    struct im_remind_due request;
+
+    if (im_remind_due_decode(&request, wk_blob_slice(c->in)) != WKIM_OK)
+        return WKIM_EPROTO;
+    wk_buf_u64(&first, is->reminders.first_ms);
+    if (wk_slice_cmp(wk_buf_slice(&first), request.from) < 0)
+        request.from = wk_buf_slice(&first);
+    im_remind_due_encode(&in, &request);
+    wk_buf_fini(&first);
+    struct wk_blob *blob = wk_blob_take(&in);
+    if (!blob)
+        return WKIM_ENOMEM;
+    wk_blob_unref(c->in);
+    c->in = blob;
+    is->reminders.first_ms = UINT64_MAX;
+    return WKIM_OK;
+}
+
 enum wk_call_result im_remind_due_handle(struct im_slot *is, struct wk_call *c)
 {
+    c->code = queue_include_late_rows(is, c);
+    if (c->code != WKIM_OK)
+        return WK_CALL_DONE;
     c->confirmed = true; /* Only commands follow from the answer. */
     return im_read_slowly(is, c, queue_scan, NULL);
 }

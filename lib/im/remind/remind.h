@@ -3,11 +3,9 @@
 #define WK_IM_REMIND_REMIND_H
 #include "im/internal.h"
 
-/* pass.c */
-void im_remind_lead(struct im_slot *is);
-void im_remind_unlead(struct im_slot *is);
-bool im_remind_later_applied(struct im_slot *is, const struct im_command *cmd);
 /* queue.c */
+void im_remind_lead(struct im_slot *is);
+bool im_remind_later_applied(struct im_slot *is, const struct im_command *cmd);
 int im_remind_later_apply(struct im_slot *is, struct wk_txn *txn, const struct im_command *cmd);
 int im_remind_done_apply(struct im_slot *is, struct wk_txn *txn, const struct im_command *cmd);
 enum wk_call_result im_remind_due_handle(struct im_slot *is, struct wk_call *c);

@@ -22,7 +22,7 @@ struct wk_s3_client {
     const _Atomic bool *stop; /* may be NULL */
     int fd;                   /* of the upload, or -1 if it is `text` */
     wkim_slice text;
-    bool has_met_versions;
+    enum wk_s3_versions versions;
     uint64_t sent;
 };
 
@@ -104,9 +104,15 @@ static bool bucket_header_is_other(const struct wk_s3_client *b, const char *nam
            *h->value && strcmp(h->value, plain) != 0;
 }
 
-bool wk_s3_client_has_met_versions(const struct wk_s3_client *b)
+enum wk_s3_versions wk_s3_client_versions(const struct wk_s3_client *b)
 {
-    return b->has_met_versions;
+    return b->versions;
+}
+
+static void bucket_note_versions(struct wk_s3_client *b, enum wk_s3_versions sign)
+{
+    if (sign > b->versions)
+        b->versions = sign;
 }
 
 /* The status of the last try; 0: there was no answer.  409: another attempt is still running. */
@@ -116,11 +122,13 @@ static long bucket_perform(struct wk_s3_client *b)
         b->sent = 0;
         bucket_try(b);
         const long status = !b->request.done || b->request.status < 200 ? 0 : b->request.status;
-        const bool is_final = status && status != 409 && status != 429 && status < 500;
+        const bool is_final =
+            status == 501 || (status && status != 409 && status != 429 && status < 500);
 
-        if (status)
-            b->has_met_versions |= bucket_header_is_other(b, "x-amz-version-id", "null") ||
-                                   bucket_header_is_other(b, "x-amz-delete-marker", "false");
+        if (status && bucket_header_is_other(b, "x-amz-version-id", "null"))
+            bucket_note_versions(b, WK_S3_VERSIONS_NAMED);
+        if (status && bucket_header_is_other(b, "x-amz-delete-marker", "false"))
+            bucket_note_versions(b, WK_S3_VERSIONS_HIDDEN);
         if (is_final || tries == TRIES || b->stop)
             return status;
         sleep(tries);
@@ -314,6 +322,8 @@ int wk_s3_client_list(struct wk_s3_client *b, const char *url, bool of_versions,
     const wkim_slice xml = wk_buf_slice(&b->request.body);
     const bool is_refused = status == 400 || status == 403 || status == 405 || status == 501;
 
+    if (status == 501 && of_versions)
+        bucket_note_versions(b, WK_S3_VERSIONS_ABSENT);
     if (status != 200) {
         const int rc = bucket_fail(b, status, err);
 

@@ -28,6 +28,8 @@ class Bucket(http.server.ThreadingHTTPServer):
         self.refuses = ""   # a part of the request lines that get 403
         self.passed_over: set[str] = set()   # These names count towards a page of a listing, and are not shown.
         self.hides = False  # It has versions, and does not list them.
+        self.lacks_versions = False  # It names a version of each object, and answers their listing with 501.
+        self.marks_deletions = False
         threading.Thread(target=self.serve_forever, args=(0.05,), daemon=True).start()
 
 
@@ -39,6 +41,8 @@ class BucketRequest(http.server.BaseHTTPRequestHandler):
         name, status, body = url.path.removeprefix("/chat/"), 200, b""
         if self.server.refuses and self.server.refuses in self.requestline:
             status, body = 403, b"<Error><Code>AccessDenied</Code></Error>"
+        elif self.server.lacks_versions and "versions=" in url.query:
+            status, body = 501, b"<Error><Code>NotImplemented</Code></Error>"
         elif self.command == "PUT":
             objects[name] = self.rfile.read(int(self.headers["Content-Length"]))
         elif self.command == "DELETE":
@@ -48,8 +52,10 @@ class BucketRequest(http.server.BaseHTTPRequestHandler):
         else:
             body = self.listing(dict(parse_qsl(url.query)))
         self.send_response(status)
-        if self.server.hides and name and status == 200:
+        if (self.server.hides or self.server.lacks_versions) and name and status == 200:
             self.send_header("x-amz-version-id", "v1")
+        if self.server.marks_deletions and self.command == "DELETE":
+            self.send_header("x-amz-delete-marker", "true")
         self.send_header("Content-Length", str(len(body)))
         self.end_headers()
         self.wfile.write(body)

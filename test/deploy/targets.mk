@@ -58,9 +58,9 @@ export S3_TOOLS ?= build/s3
 
 .PHONY: s3-tools backup-s3
 s3-tools:
-	@[ -x $(S3_TOOLS)/bin/weed ] || { \
-	  command -v micromamba >/dev/null || { echo "install micromamba, or put weed and rclone in $(S3_TOOLS)/bin"; exit 1; }; \
-	  micromamba create -y -q -p $(abspath $(S3_TOOLS)) -c conda-forge seaweedfs rclone; }
+	@[ -x $(S3_TOOLS)/bin/weed ] && [ -x $(S3_TOOLS)/bin/garage ] || { \
+	  command -v micromamba >/dev/null || { echo "install micromamba, or put weed, garage and rclone in $(S3_TOOLS)/bin"; exit 1; }; \
+	  micromamba create -y -q -p $(abspath $(S3_TOOLS)) -c conda-forge seaweedfs garage rclone; }
 
 backup-s3: server s3-tools ## back up seven nodes under load through age and rclone to SeaweedFS, and restore them
 	$(call install_deps,python3 iproute2 age time)

@@ -1,19 +1,22 @@
-"""Attachments on SeaweedFS: the checks that a folder passes too, and the manual's move of a folder into a bucket."""
+"""Attachments on SeaweedFS: the checks that a folder passes too, and the manual's move of a folder into a bucket.  Deletion also on Garage."""
 
 import os
 import re
+import secrets
+import subprocess
 import sys
+import tempfile
 import unittest
 from pathlib import Path
 from typing import Any
 
 sys.path.append(str(Path(__file__).resolve().parents[1] / "cluster"))
-from test_backup_s3 import Seaweed, srv
+from test_backup_s3 import TOOLS, Backups, Seaweed, srv
 
 # isort: split
 import visibility
 from file_owner import OwnerChecks
-from file_store import StoreChecks, fetch, in_folder, put, start
+from file_store import StoreChecks, fetch, in_folder, put, start, troubles
 
 
 class Bucket(Seaweed):
@@ -78,6 +81,73 @@ class Owned(Bucket, OwnerChecks):
 
 class WithoutVersions(Owned, unittest.TestCase):
     pass
+
+
+class Deletion(Backups):
+    """Mix-in for a test case whose `files` and rclone's remote `s3` lead to the bucket `chat`."""
+
+    serve = srv.Running.serve
+    objects, kept = Owned.objects, Owned.kept
+    files: Any
+
+    def test_deletion_and_erasure_finish(self) -> None:
+        server, ann, bob = start(self, {**self.files(), "deleteAfter": "1s"})
+        kept, deleted, never = bob.store(b"kept"), bob.store(b"deleted"), bob.ask(1)["file_id"]
+        ann.store(b"erased")
+        self.assertEqual(put(ann.ok("/file/upload", avatar=True, size=2, content_type="image/png"), b"me").status, 200)
+        self.assertEqual(len(self.kept()), 4)
+        for file in deleted, never:
+            self.assertEqual(server.post("/file/delete", {"file_id": file})[0], 200)
+            srv.wait_for(lambda file=file: server.post("/file/get", {"file_id": file})[1]["state"] == "deleted", 60)
+        server.stop()
+        server.start()   # It learns anew what the store can do.
+        for uid in "ann", "without-files":
+            visibility.erase(server, uid)
+        self.assertEqual((self.kept(), troubles(server), bob.read(kept)), ({kept}, {}, (200, b"kept")))
+
+
+class DeletionOnSeaweed(Bucket, Deletion, unittest.TestCase):
+    pass
+
+
+class DeletionOnGarage(Deletion, unittest.TestCase):
+    """Garage names a version of each object, as Cloudflare R2 does, and keeps only one."""
+
+    SETTINGS = """metadata_dir = "{dir}/meta"
+data_dir = "{dir}/data"
+db_engine = "sqlite"
+replication_factor = 1
+rpc_bind_addr = "127.0.0.1:3901"
+rpc_public_addr = "127.0.0.1:3901"
+rpc_secret = "{secret}"
+
+[s3_api]
+s3_region = "garage"
+api_bind_addr = "127.0.0.1:3900"
+"""
+
+    def setUp(self) -> None:
+        super().setUp()
+        self.assertEqual(subprocess.check_output(["ip", "route", "show", "default"]), b"", "run this test inside test/network.sh")
+        folder = Path(self.enterContext(tempfile.TemporaryDirectory(prefix="wkim-garage-")))
+        (folder / "garage.toml").write_text(self.SETTINGS.format(dir=folder, secret=secrets.token_hex(32)))
+        self.key, self.secret = "GK" + secrets.token_hex(12), secrets.token_hex(32)
+        remote = {"TYPE": "s3", "PROVIDER": "Other", "ENDPOINT": "http://127.0.0.1:3900", "REGION": "garage", "ENV_AUTH": "false",
+                  "ACCESS_KEY_ID": self.key, "SECRET_ACCESS_KEY": self.secret}
+        self.environment.update({"RCLONE_CONFIG_S3_" + key: value for key, value in remote.items()}, HOME=str(folder),
+                                GARAGE_CONFIG_FILE=str(folder / "garage.toml"), PATH=f"{self.environment['PATH']}:{TOOLS}")
+        log = self.enterContext((folder / "garage.log").open("w"))
+        garage = subprocess.Popen([TOOLS / "garage", "server"], env=self.environment, stdout=log, stderr=log)
+        self.addCleanup(garage.wait)
+        self.addCleanup(garage.kill)
+        self.idle = self.empty_node(2)
+        srv.eventually(lambda: self.shell(self.idle, "garage status"), 60)
+        self.shell(self.idle, "garage layout assign -z here -c 1G $(garage node id -q | cut -d@ -f1) && garage layout apply --version 1 && "
+                              f"garage bucket create chat && garage key import --yes {self.key} {self.secret} && "
+                              f"garage bucket allow --read --write chat --key {self.key}")
+
+    def files(self) -> dict[str, Any]:
+        return {"s3": {"publicUrl": "http://127.0.0.1:3900", "bucket": "chat", "region": "garage", "accessKey": self.key, "secretKey": self.secret}}
 
 
 class WithVersions(Bucket, unittest.TestCase):

@@ -8,6 +8,14 @@
 
 #include "base/buf.h"
 
+/* What the answers of a bucket say about versions.  Each value outweighs those before it. */
+enum wk_s3_versions {
+    WK_S3_VERSIONS_UNSEEN,
+    WK_S3_VERSIONS_NAMED,  /* An object had a version id.  R2 and Garage send one too. */
+    WK_S3_VERSIONS_ABSENT, /* The store has said that it does not implement their listing. */
+    WK_S3_VERSIONS_HIDDEN  /* An object had a delete marker. */
+};
+
 struct wk_s3_client;
 /* Free a client that this has set, even after a failure. */
 int wk_s3_client_new(struct wk_s3_client **out, wkim_node *n, wkim_error *err);
@@ -26,8 +34,8 @@ int wk_s3_client_put_text(struct wk_s3_client *b, const char *url, wkim_slice te
                           wkim_error *err);
 /* For the signed URL of a deletion.  WKIM_OK also if the object is not there. */
 int wk_s3_client_delete(struct wk_s3_client *b, const char *url, wkim_error *err);
-/* Whether any answer so far has shown that the bucket keeps versions. */
-bool wk_s3_client_has_met_versions(const struct wk_s3_client *b);
+/* The strongest sign in the answers so far. */
+enum wk_s3_versions wk_s3_client_versions(const struct wk_s3_client *b);
 
 /* One page of a listing. */
 struct wk_s3_page {

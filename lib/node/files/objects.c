@@ -19,7 +19,7 @@
 #pragma weak wk_s3_client_get
 #pragma weak wk_s3_client_put_text
 #pragma weak wk_s3_client_delete
-#pragma weak wk_s3_client_has_met_versions
+#pragma weak wk_s3_client_versions
 #pragma weak wk_s3_client_list
 
 enum method { HAS, GET, PUT, DELETE, LIST };
@@ -34,7 +34,9 @@ struct request {
 
 static bool objects_have_versions(const struct wk_file_objects *o)
 {
-    return wk_file_ownership(o->task->node).has_versions;
+    const enum wk_s3_versions sign = wk_file_ownership(o->task->node).versions;
+
+    return sign == WK_S3_VERSIONS_NAMED || sign == WK_S3_VERSIONS_HIDDEN;
 }
 
 static int objects_open(struct wk_file_objects *o, wkim_error *err)
@@ -99,8 +101,8 @@ static int objects_ask(struct wk_file_objects *o, const struct request *r, wkim_
         objects_sign(&s, r);
     if (s.url.n && !s.url.oom)
         rc = objects_send(o->client, (const char *)s.url.p, r, err);
-    if (wk_s3_client_has_met_versions(o->client))
-        wk_file_owner_note_versions(o->task->node);
+    if (wk_s3_client_versions(o->client) != WK_S3_VERSIONS_UNSEEN)
+        wk_file_owner_note_versions(o->task->node, wk_s3_client_versions(o->client));
     wk_file_signing_fini(&s);
     return rc;
 }

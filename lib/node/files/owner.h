@@ -2,6 +2,7 @@
  * has no n->file_owner, and all calls allow that. */
 #ifndef WK_NODE_FILES_OWNER_H
 #define WK_NODE_FILES_OWNER_H
+#include "node/files/bucket.h"
 #include "node/files/claim.h"
 #include "node/jobs/runner.h"
 
@@ -23,7 +24,7 @@ int wk_file_owner_is_another(wkim_node *n, wkim_error *err);
 struct wk_file_ownership {
     enum wk_claim_state state;
     bool is_bucket;
-    bool has_versions; /* An answer of the bucket has shown that, usually one about the mark. */
+    enum wk_s3_versions versions; /* The strongest sign in all answers of the bucket. */
     bool is_decided;   /* The node has read the cluster's record, so may_create is known. */
     bool may_create;   /* as wk_claim_may_create */
     bool is_choosing;  /* The operator has chosen this cluster, and `state` is from before. */
@@ -32,7 +33,7 @@ struct wk_file_ownership {
     uint64_t id;       /* The cluster had this id, which changes whenever it takes a place. */
 };
 struct wk_file_ownership wk_file_ownership(const wkim_node *n);
-void wk_file_owner_note_versions(wkim_node *n);
+void wk_file_owner_note_versions(wkim_node *n, enum wk_s3_versions sign);
 /* Whether the last look has found that the cluster must not delete. */
 bool wk_file_owner_holds_back(const wkim_node *n);
 

@@ -19,10 +19,11 @@ struct wk_file_ownership wk_file_ownership(const wkim_node *n)
     return shown;
 }
 
-void wk_file_owner_note_versions(wkim_node *n)
+void wk_file_owner_note_versions(wkim_node *n, enum wk_s3_versions sign)
 {
     pthread_mutex_lock(&n->file_owner->lock);
-    n->file_owner->shown.has_versions = true;
+    if (sign > n->file_owner->shown.versions)
+        n->file_owner->shown.versions = sign;
     pthread_mutex_unlock(&n->file_owner->lock);
 }
 

@@ -10,6 +10,7 @@
 
 #define WAIT_MAX_S 300 /* of one request */
 #define ANSWER_S 15    /* beyond its wait */
+#define LATE_S 3       /* for an answer, beyond the time limit */
 #define PAUSE_US 250000
 
 /* The server's two answers, and what the library makes of them.  All are owned. */
@@ -76,10 +77,21 @@ static void status_clear(struct status *s)
     *s = (struct status){ 0 };
 }
 
-/* Adds the verdict to s->all.  False after saying why not. */
-static bool status_complete(const wkim_config *cfg, struct status *s)
+/* Sets *out if the server answers with 200.  Returns the HTTP status, or 0. */
+static long status_ask(const wkim_config *cfg, const char *path, struct wk_asked asked,
+                       json_t **out)
 {
-    if (wk_ask(cfg, "/cluster/health", NULL, &s->health) == 0)
+    if (wk_ask_bytes(cfg, path, NULL, &asked) == 0)
+        *out = json_loadb(asked.text, asked.n, 0, NULL);
+    free(asked.text);
+    return asked.status;
+}
+
+/* Adds the verdict to s->all.  False after saying why not. */
+static bool status_complete(const wkim_config *cfg, long seconds, struct status *s)
+{
+    (void)status_ask(cfg, "/cluster/health", (struct wk_asked){ .seconds = seconds }, &s->health);
+    if (s->health)
         s->answer = status_judge(cfg, s->all, s->health);
     return s->answer != NULL;
 }
@@ -92,19 +104,19 @@ static long long status_now_ms(void)
     return now.tv_sec * 1000LL + now.tv_nsec / 1000000;
 }
 
-/* One request for the barrier, which sets *out if it succeeds.  Returns the HTTP status, or 0. */
-static long status_ask_barrier(const wkim_config *cfg, long long left_ms, bool quiet, json_t **out)
+/* The whole seconds from now until then, but at most `most`. */
+static long status_seconds_left(long long until_ms, long most)
 {
+    const long long left_ms = until_ms - status_now_ms();
     const long long left_s = left_ms > 0 ? (left_ms + 999) / 1000 : 0;
-    const long wait_s = left_s < WAIT_MAX_S ? (long)left_s : WAIT_MAX_S;
-    struct wk_asked asked = { .seconds = wait_s + ANSWER_S, .quiet = quiet };
-    char path[48];
 
-    (void)snprintf(path, sizeof(path), "/cluster/status?wait=%ld", wait_s);
-    if (wk_ask_bytes(cfg, path, NULL, &asked) == 0)
-        *out = json_loadb(asked.text, asked.n, 0, NULL);
-    free(asked.text);
-    return asked.status;
+    return left_s < most ? (long)left_s : most;
+}
+
+/* How long a request may take that lets the server wait for wait_s. */
+static long status_patience_s(long long until_ms, long wait_s)
+{
+    return LATE_S + status_seconds_left(until_ms, wait_s + ANSWER_S - LATE_S);
 }
 
 /* Asks until the answer is yes or the time is over.  A server that is starting or restarting is
@@ -114,18 +126,26 @@ static bool status_await(const wkim_config *cfg, const struct wk_options *o, str
     long long until_ms = status_now_ms() + o->wait_timeout_s * 1000LL;
 
     for (;; (void)usleep(PAUSE_US)) {
-        const long long left_ms = until_ms - status_now_ms();
+        const long wait_s = status_seconds_left(until_ms, WAIT_MAX_S);
+        const struct wk_asked asked = { .seconds = status_patience_s(until_ms, wait_s),
+                                        .quiet = wait_s > 0 };
+        char path[48];
 
         status_clear(s);
-        const long code = status_ask_barrier(cfg, left_ms, left_ms > 0, &s->all);
+        (void)snprintf(path, sizeof(path), "/cluster/status?wait=%ld", wait_s);
+        const long code = status_ask(cfg, path, asked, &s->all);
 
-        if (!s->all && left_ms <= 0)
+        if (!s->all && !wait_s)
             return false;
+        if (!code && status_now_ms() >= until_ms + LATE_S * 1000) {
+            fprintf(stderr, "wkim-server: no server has answered within %d s\n", o->wait_timeout_s);
+            return false;
+        }
         if (code >= 400 && code < 500) /* The next request prints the refusal. */
             until_ms = 0;
         if (!s->all)
             continue;
-        const bool is_judged = status_complete(cfg, s);
+        const bool is_judged = status_complete(cfg, status_patience_s(until_ms, 0), s);
         const bool is_yes =
             json_is_true(json_object_get(s->all, "at_rest")) &&
             json_is_true(json_object_get(s->answer, o->ok_to_stop ? "may_stop" : "settled"));
@@ -138,9 +158,9 @@ static bool status_await(const wkim_config *cfg, const struct wk_options *o, str
 int wk_status_command(const wkim_config *cfg, const struct wk_options *o)
 {
     struct status s = { 0 };
-    const bool has_answer =
-        o->wait ? status_await(cfg, o, &s)
-                : wk_ask(cfg, "/cluster/status", NULL, &s.all) == 0 && status_complete(cfg, &s);
+    const bool has_answer = o->wait ? status_await(cfg, o, &s)
+                                    : wk_ask(cfg, "/cluster/status", NULL, &s.all) == 0 &&
+                                          status_complete(cfg, ANSWER_S, &s);
     const int code = has_answer ? status_print(&s, o) : 2;
 
     status_clear(&s);

@@ -521,15 +521,30 @@ void wk_link_node_opened(struct wk_link_conn *c)
     node_up(n);
 }
 
+/* Where the node is reached.  A link that it has dialled comes from a port that nobody listens on,
+ * so then this is one of its listed addresses, or none. */
+static struct wk_peer_address node_address_of(const struct wk_link_node *n,
+                                              const struct wk_link_conn *c)
+{
+    if (c->dials)
+        return c->address;
+    for (uint8_t i = 0; i < n->dial.n; i++) {
+        if (wk_link_address_same_host(&n->dial.known[i].address, &c->address))
+            return n->dial.known[i].address;
+    }
+    return n->dial.n ? n->dial.known[0].address : (struct wk_peer_address){ 0 };
+}
+
 static void node_link_ended(struct wk_link_node *n, const struct wk_link_conn *c)
 {
     const uint64_t now_us = n->at->shard->now_us;
+    const struct wk_peer_address address = node_address_of(n, c);
 
     wk_pair_down(&n->pair);
     n->tries_previous = false;
     node_down(n);
     wk_dial_down(&n->dial, now_us - n->up_us, now_us, &n->at->rng);
-    node_explain(n, &c->address, wk_link_conn_why(c), "down");
+    node_explain(n, &address, wk_link_conn_why(c), "down");
 }
 
 static bool node_is_foreign(const struct wk_link_node *n, const struct wk_link_conn *c,

@@ -45,6 +45,9 @@ class Barrier(three.Running, unittest.TestCase):
 
         with third.paused():
             self.assertIn(("node_silent", 1003), awaited(first))
+            self.assert_times_out(first, "node 1003")
+            done = command(third, "status", "--wait", "--timeout", "1")
+            self.assertEqual((done.returncode, done.stdout), (2, "wkim-server: no server has answered within 1 s\n"))
         third.kill()
         self.assert_times_out(first, "node 1003")
         self.assertEqual(command(third, "status", "--wait", "--timeout", "0").returncode, 2)

@@ -177,6 +177,9 @@ static void verdict_nodes(wkim_node *own, const struct wk_status *s, const json_
                                                "node %u runs, but its link is refused: %s", n->id,
                                                why.text),
                                 "reason", json_string(why.text));
+        else if (dial && !*wk_doc_str(dial, "address"))
+            wk_problem_add(list, kind, n->id, 0, "node %u does not answer: %s", n->id,
+                           wk_doc_str(dial, "reason"));
         else if (dial)
             wk_problem_add(list, kind, n->id, 0, "node %u does not answer at %s: %s", n->id,
                            wk_doc_str(dial, "address"), wk_doc_str(dial, "reason"));

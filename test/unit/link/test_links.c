@@ -108,6 +108,18 @@ static void one_direction_is_enough_and_names_are_resolved(void **state)
     HOST_WAIT(&a, link[2], 1);
 }
 
+/* b has no address of a, so it cannot dial after the loss, and the loss is its last news. */
+static void the_source_port_of_a_lost_link_is_not_shown_as_an_address(void **state)
+{
+    struct wk_link_status s;
+
+    one_direction_is_enough_and_names_are_resolved(state);
+    host_down(&a);
+    host_wait_why(&b, 1, "");
+    assert_true(wk_links_status(b.links, 1, &s));
+    assert_string_equal(s.address, "");
+}
+
 static void seek(struct host *h, uint16_t port)
 {
     char text[64];
@@ -345,6 +357,7 @@ int main(void)
         T(a_lost_frame_ends_the_link_unless_raft_says_it_again),
         T(who_comes_back_is_linked_again),
         T(one_direction_is_enough_and_names_are_resolved),
+        T(the_source_port_of_a_lost_link_is_not_shown_as_an_address),
         T(why_there_is_no_link_is_told),
         T(without_a_token_a_node_speaks_from_its_own_address),
         T(strangers_push_out_each_other_and_no_node),

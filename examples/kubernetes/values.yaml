@@ -67,7 +67,7 @@ files:
 # A CronJob that backs up the whole cluster to a volume of its own, with the attachments of `files`
 # but not those of a bucket. See docs/operations/backup.md.
 backup:
-  schedule: ""  # such as "0 3 * * *"; empty: off
+  schedule: ""  # such as "0 4 * * *"; empty: off
   keep: 7
   deadlineSeconds: 72000  # a job that takes longer is ended; keep it below the schedule's interval
   size: 100Gi

@@ -76,6 +76,7 @@ def plan_alerts(plan: Plan, receivers: Path | None) -> None:
     ):
         path = Path("/etc/default", service.removesuffix(".service"))
         plan.file(path, File(f'ARGS="{options}"\n'.encode(), 0o644), service, ADVICE, Phase.CONFINE)
+        plan.keep_alive(service, "Debian's unit gives up after five quick starts, but an address or a disk can come late at a boot.")
     nodes = [{"targets": [f"{host}:{MANAGER_PORT}" for host in plan.state.hosts]}]
     for name, text, service in (
         ("prometheus.yml", SETTINGS.format(port=ALERTMANAGER_PORT), PROMETHEUS),

@@ -13,7 +13,6 @@ from pathlib import Path
 
 from . import system
 from .bundle import File
-from .layout import LOCAL_UNITS
 from .plan import Phase, Plan, digest
 
 SERVICE = "caddy.service"
@@ -23,15 +22,6 @@ SITE = FOLDER / "wkim.caddy"
 IMPORT = f"import {SITE}"
 # Only the draft has this site, so it shows whether Caddy has read our file.
 MARK = "wkim-setup.invalid"
-RESTART_PATH = LOCAL_UNITS / f"{SERVICE}.d/wkim-setup.conf"
-RESTART = b"""# Debian's unit leaves Caddy dead after a crash, or after the kernel has killed it for lack of memory.
-[Unit]
-StartLimitIntervalSec=0
-
-[Service]
-Restart=always
-RestartSec=2s
-"""
 
 
 def variables(folder: Path) -> dict[str, str]:
@@ -78,7 +68,7 @@ def check(plan: Plan, site: bytes) -> None:
 def plan_caddy(plan: Plan, site: bytes) -> None:
     """The site has a file of its own, so that the main file is free for the operator's other sites."""
     plan.file(SITE, File(site, 0o644), SERVICE)
-    plan.file(RESTART_PATH, File(RESTART, 0o644))
+    plan.keep_alive(SERVICE, "Debian's unit leaves Caddy dead after a crash, or after the kernel has killed it for lack of memory.")
     plan.planned.add(MAIN)
     if plan.is_vacant(MAIN):
         main = plan.brought.files.get(MAIN) or File(f"{IMPORT}\n\n# Add your other sites below.\n".encode(), 0o644)

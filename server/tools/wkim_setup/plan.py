@@ -17,7 +17,7 @@ from pathlib import Path
 
 from . import system
 from .bundle import Bundle, File
-from .layout import Layout
+from .layout import LOCAL_UNITS, Layout
 from .state import State
 
 
@@ -143,6 +143,11 @@ class Plan:
     def mark_current(self, service: str) -> None:
         self.state.stale = [name for name in self.state.stale if name != service]
         self.state.save()
+
+    def keep_alive(self, service: str, reason: str) -> None:
+        """Plans that systemd restarts the service whenever it ends, however often."""
+        text = f"# {reason}\n[Unit]\nStartLimitIntervalSec=0\n\n[Service]\nRestart=always\nRestartSec=2s\n"
+        self.file(LOCAL_UNITS / f"{service}.d/wkim-setup.conf", File(text.encode(), 0o644))
 
     def service(self, name: str, refresh: str = "restart") -> None:
         """Plans that a service runs, now and after a boot, with its present files."""

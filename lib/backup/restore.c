@@ -15,6 +15,7 @@
 #include "base/folder.h"
 #include "base/mem.h"
 #include "base/sized.h"
+#include "cluster/clocks.h"
 #include "cluster/cluster.h"
 #include "config/first_start.h"
 #include "im/directory.h"
@@ -487,6 +488,22 @@ static int restore_clear_unfinished(const char *data_dir, wkim_error *err)
     return rc;
 }
 
+/* The backup's time is the last that its data has known.  So a clock that is far ahead on this
+ * machine counts as a jump, and deletion by age waits as it does after any other. */
+static int restore_clock(const struct restore *r, const char *data_dir)
+{
+    struct wk_buf b = WK_BUF_INIT;
+
+    wk_clocks_file_begin(&b, &(struct wk_clocks_state){ .time_us = r->newest.unix_ms * 1000 });
+    errno = ENOMEM;
+    const int rc = !b.oom && wk_folder_put(data_dir, WK_CLOCKS_FILE, wk_buf_slice(&b))
+                       ? WKIM_OK
+                       : wk_backup_errno(r->err, data_dir);
+
+    wk_buf_fini(&b);
+    return rc;
+}
+
 static int restore_locked(struct restore *r, const char *data_dir)
 {
     char state[PATH_MAX], log[PATH_MAX];
@@ -505,6 +522,8 @@ static int restore_locked(struct restore *r, const char *data_dir)
         (void)restore_mark(data_dir, false, NULL);
     if (rc == WKIM_OK)
         rc = restore_log(r, log);
+    if (rc == WKIM_OK)
+        rc = restore_clock(r, data_dir);
     if (rc == WKIM_OK)
         rc = wk_restore_files_copy(&r->files, r->newest.unix_ms, r->err);
     if (rc == WKIM_OK && !wk_folder_put(data_dir, IM_TENURE_HOME, WK_LIT("0\n")))

@@ -3,6 +3,7 @@
 #include "cluster/clocks.h"
 #include <stdatomic.h>
 #include <stdlib.h>
+#include "base/hash.h"
 #include "base/mem.h"
 #include "cluster/cluster.h"
 
@@ -539,6 +540,12 @@ void wk_clocks_state_put(struct wk_buf *out, const struct wk_clocks_state *s)
     wk_buf_u64(out, s->lag_us);
     wk_buf_u64(out, s->left_us);
     wk_buf_u8(out, s->stepped);
+}
+
+void wk_clocks_file_begin(struct wk_buf *empty, const struct wk_clocks_state *s)
+{
+    wk_clocks_state_put(empty, s);
+    wk_buf_u32(empty, wk_crc32c(0, empty->p, empty->n));
 }
 
 bool wk_clocks_state_take(struct wk_cursor *in, struct wk_clocks_state *out)

@@ -26,6 +26,9 @@ struct wk_clocks_state {
     bool stepped;     /* the lag comes from a step, not from the gap between two runs */
 };
 void wk_clocks_state_put(struct wk_buf *out, const struct wk_clocks_state *s);
+/* This file in the data directory begins with the state and its CRC-32C (node/peers/clock.c). */
+#define WK_CLOCKS_FILE "CLOCK"
+void wk_clocks_file_begin(struct wk_buf *empty, const struct wk_clocks_state *s);
 bool wk_clocks_state_take(struct wk_cursor *in, struct wk_clocks_state *out); /* false: damaged */
 
 #define WK_CLOCKS_SAVE_MS 30000

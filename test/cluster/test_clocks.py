@@ -1,6 +1,7 @@
 """Nodes with a wrong clock lose nothing, use the cluster's time and say so."""
 import base64
 import os
+import shutil
 import time
 import unittest
 
@@ -152,6 +153,33 @@ class Single(Site):
             self.assertEqual([self.post(node, "/file/get", {"file_id": file})["state"] for file in (by_send, by_edit)], ["carried"] * 2)
             f.configure(node, {"retention": {"clockStepDelay": 0}})    # Otherwise the node would not follow a step back.
             node.process.send_signal(f.signal.SIGHUP)
+
+    def test_a_file_comes_back_with_its_message_after_a_restore_under_a_wrong_clock(self):
+        self.plan(1)
+        node, room = self.nodes[0], {"channel_id": "team", "channel_type": 2}
+        f.configure(node, {"files": {"dir": "files", "publicUrl": "http://127.0.0.1:1"}, "retention": {"on": False}})
+        node.start()
+        self.post(node, "/channel", {**room, "subscribers": ["ann", "bob"]})
+        file = self.post(node, "/file/upload", {**room, "login_uid": "ann", "size": 1, "content_type": "a/b"})["file_id"]
+        self.post(node, "/message/send", {**room, "from_uid": "ann", "payload": base64.b64encode(file.encode()).decode(), "expire": DAY_S})
+        self.assertEqual(f.command(node, "backup", "night").returncode, 0)
+        node.stop()
+        shutil.rmtree(node.root / "data/data")
+        self.assertEqual(f.command(node, "restore", str(node.root / "data/backups/night")).returncode, 0)
+
+        def link():
+            return node.post("/file/links", {**room, "login_uid": "bob", "enforce": True, "file_ids": [file]})[0]
+
+        self.clock.step_clock(365 * DAY_S)
+        node.start()
+        self.await_problems(("clock_stepped", 0))
+        self.assertEqual((link(), self.post(node, "/file/get", {"file_id": file})["state"]), (403, "carried"))
+        f.configure(node, {"retention": {"clockStepDelay": 0}})    # As if the delay had passed.
+        node.process.send_signal(f.signal.SIGHUP)
+        srv.wait_for(lambda: self.post(node, "/file/get", {"file_id": file})["state"] == "ended")
+        self.assertEqual(link(), 403)
+        self.clock.step_clock(0)
+        srv.wait_for(lambda: link() == 200)
 
     def test_a_clock_that_is_ahead_ends_no_note_of_an_erasure(self):
         self.plan(1)

@@ -1,5 +1,5 @@
 /* The file CLOCK has two parts, each followed by its u32 CRC-32C.  Release 0.4.0 reads and
- * overwrites only the first.
+ * overwrites only the first, and a restore writes only that.
  *
  *   the time as this node last knew it (wk_clocks_state_put)
  *   u64 ids_ms, u64 boot, u64 uptime_ms, u8 closed, wk_setbacks_put
@@ -70,7 +70,7 @@ static struct saved clock_read(struct wkim_node *n)
     if (wk_folder_get("/proc/sys/kernel/random", "boot_id", &b) && b.n)
         n->time.boot = wk_hash64(b.p, b.n, 0);
     wk_buf_clear(&b);
-    if (wk_folder_get(n->data_dir, "CLOCK", &b))
+    if (wk_folder_get(n->data_dir, WK_CLOCKS_FILE, &b))
         last = clock_decode(wk_buf_slice(&b));
     wk_buf_fini(&b);
     n->time.ids_ms = clock_first_id_ms(&last, n->time.boot);
@@ -83,8 +83,7 @@ static int clock_write(const char *data_dir, const struct saved *s)
     struct wk_buf b = WK_BUF_INIT;
     char path[PATH_MAX];
 
-    wk_clocks_state_put(&b, &s->state);
-    wk_buf_u32(&b, wk_crc32c(0, b.p, b.n));
+    wk_clocks_file_begin(&b, &s->state);
     const size_t second = b.n;
     wk_buf_u64(&b, s->ids_ms);
     wk_buf_u64(&b, s->boot);
@@ -93,7 +92,7 @@ static int clock_write(const char *data_dir, const struct saved *s)
     wk_setbacks_put(&b, &s->setbacks);
     if (!b.oom)
         wk_buf_u32(&b, wk_crc32c(0, b.p + second, b.n - second));
-    snprintf(path, sizeof(path), "%s/CLOCK", data_dir);
+    snprintf(path, sizeof(path), "%s/" WK_CLOCKS_FILE, data_dir);
     errno = ENOMEM;
     const int fd = b.oom ? -1 : open(path, O_WRONLY | O_CREAT | O_DSYNC | O_CLOEXEC, 0640);
     const int error = fd >= 0 && pwrite(fd, b.p, b.n, 0) == (ssize_t)b.n ? 0 : errno;

@@ -162,6 +162,21 @@ static int files_find_pinned_carrier(struct reader *r, wkim_slice id)
     return rc;
 }
 
+/* A file ends when its last message expires, and that message comes back if the clock was ahead.
+ * It then keeps the bytes too (file_due.c).  Returns FOUND, 0 or an error. */
+static int files_take_returned_carrier(struct reader *r, wkim_slice id, const struct im_file *f)
+{
+    struct wk_record message;
+    int rc = im_pins_message(&r->messages, f->last_seq, &r->message);
+
+    if (rc == WKIM_OK)
+        rc = wk_record_decode(&message, wk_buf_slice(&r->message));
+    if (rc != WKIM_OK)
+        return rc == WKIM_ENOTFOUND ? 0 : rc;
+    r->is_carried = message.version < f->last_version && im_file_is_named(id, &message);
+    return r->is_carried && f->last_seq >= r->first_seq ? FOUND : 0;
+}
+
 /* WKIM_OK, an enum im_file_refusal, or an error. */
 static int files_judge_record(struct reader *r, wkim_slice id, const struct im_file *f)
 {
@@ -176,6 +191,8 @@ static int files_judge_record(struct reader *r, wkim_slice id, const struct im_f
     if (f->state == IM_FILE_CARRIED)
         rc = im_file_carriers_scan(wk_slot_store(r->is->slot), wk_slot_id(r->is->slot), id,
                                    r->messages.bounds.first, UINT64_MAX, files_take_carrier, r);
+    else if (f->state == IM_FILE_ENDED && f->last_version)
+        rc = files_take_returned_carrier(r, id, f);
     if (rc == EXHAUSTED && r->pinned_from < r->first_seq)
         rc = files_find_pinned_carrier(r, id);
     if (rc < 0 || rc == FOUND)

@@ -45,6 +45,7 @@ struct im_msgnos {
     uint32_t n, cap;
     uint64_t first_seq; /* of fp[0] */
     uint64_t saved_seq, unsaved_ms; /* the last one in a row; when the next came (checkpoint.c) */
+    struct im_before_skip *before_skip; /* NULL unless a skip has cut the window short */
     struct im_slot *is; /* counts its memory and its reads; from the first load on */
     bool loaded;
 };

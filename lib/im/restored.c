@@ -123,8 +123,14 @@ int im_restored_admit(struct im_slot *is, uint16_t op)
     return im_op_bits(op) & IM_IN_RESTORE ? WKIM_OK : WKIM_EAGAIN;
 }
 
-/* Only the mark of an earlier recovery can be among those entries, and it skips less.  So the
- * serial grows with the skip, and this mark comes out on top. */
+/* Only an earlier mark can be among the entries that the slot has yet to apply, and it skips less.
+ * So the serial grows with the skip, and this mark comes out on top. */
+void im_restore_state_skip(struct im_restore_state *s, uint64_t skip)
+{
+    s->serial += 1 + skip / SKIP_PER_SERIAL;
+    s->skip = skip < IM_SKIP_MAX - s->skip ? s->skip + skip : IM_SKIP_MAX;
+}
+
 int im_restored_mark(struct wk_slot *slot, uint64_t epoch, uint64_t skip, struct wk_buf *out)
 {
     const struct im_slot *is = im_slot_of(slot);
@@ -136,9 +142,8 @@ int im_restored_mark(struct wk_slot *slot, uint64_t epoch, uint64_t skip, struct
 
     if (rc != WKIM_OK || s.phase != IM_RESTORE_OPEN || (!skip && s.epoch >= epoch))
         return rc;
-    s.serial += 1 + skip / SKIP_PER_SERIAL;
+    im_restore_state_skip(&s, skip);
     s.epoch = epoch > s.epoch ? epoch : s.epoch;
-    s.skip = skip < IM_SKIP_MAX - s.skip ? s.skip + skip : IM_SKIP_MAX;
     im_restore_state_encode(out, &s);
     return out->oom ? WKIM_ENOMEM : WKIM_OK;
 }

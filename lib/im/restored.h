@@ -67,6 +67,8 @@ int im_restored_admit(struct im_slot *is, uint16_t op);
 int im_restored_mark(struct wk_slot *slot, uint64_t epoch, uint64_t skip, struct wk_buf *out);
 
 /* Any thread. */
+/* Turns a stored state into the request of RESTORE_SET that skips so many more numbers. */
+void im_restore_state_skip(struct im_restore_state *s, uint64_t skip);
 int im_restored_get(struct wk_store *store, uint32_t slot, struct im_restore_state *out);
 void im_restored_put(struct wk_txn *txn, uint32_t slot, const struct im_restore_state *s);
 /* Whether a row of a wk_part belongs to the running cluster: a restore leaves it as it is. */

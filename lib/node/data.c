@@ -25,6 +25,7 @@
 #include "im/channel/heal.h"
 #include "wal/wal.h"
 #include "im/row_forms.h"
+#include "node/recovery/skip.h"
 #include "store/inventory.h"
 #include "store/store.h"
 
@@ -713,6 +714,19 @@ static int data_remember(const struct data *d, int bad, wkim_error *err)
     return rc;
 }
 
+/* in_all: it is not known which slots have lost something.  A member gets its messages back. */
+static int data_skip_numbers(struct data *d, bool in_all, wkim_error *err)
+{
+    bool lost[WK_SLOT_COUNT_MAX];
+
+    if (!d->has_lost || wk_node_met_any(d->dir))
+        return WKIM_OK;
+    for (uint32_t i = 0; i < WK_SLOT_COUNT_MAX; i++)
+        lost[i] = in_all || d->found[i].mark.is;
+    data_close_all(d);
+    return wk_repair_skip_numbers(d->dir, lost, err);
+}
+
 /* The number of slots that lost something, or an error. */
 static int data_look_and_repair(struct data *d, bool lossy, wkim_error *err)
 {
@@ -720,10 +734,11 @@ static int data_look_and_repair(struct data *d, bool lossy, wkim_error *err)
     const int found = data_look_at_slots(d, err);
     const int earlier = found < 0 ? found : data_recall(d, err);
     const int bad = earlier < 0 || earlier > found ? earlier : found;
+    const bool in_any_slot = earlier > 0 || (found > 0 && !d->slots);
     int rc = bad < 0 ? bad : WKIM_OK;
 
     d->has_lost = bad > 0;
-    d->interrupted = (earlier > 0 || (found > 0 && !d->slots)) && wk_node_met_any(d->dir);
+    d->interrupted = in_any_slot && wk_node_met_any(d->dir);
     d->rest_damaged |= !d->look && !d->tables_whole[WK_INVENTORY_REST];
     if (rc == WKIM_OK && (found || d->interrupted ||
                           d->files || d->format_lost || d->state_damaged)) {
@@ -733,6 +748,8 @@ static int data_look_and_repair(struct data *d, bool lossy, wkim_error *err)
         if (rc == WKIM_OK)
             rc = data_repair_all(d, err);
     }
+    if (rc == WKIM_OK)
+        rc = data_skip_numbers(d, in_any_slot, err);
     if (rc != WKIM_OK)
         return rc;
     (void)unlink(data_path_of(d, path, REPAIRING));

@@ -341,7 +341,7 @@ class Damage(srv.Running, unittest.TestCase):
         self.assertEqual(command("repair-data", data)[0], 1)
         self.assertIn(len(load.stored(server.start(), room)), range(690, 700))
         load.post_message(server, room)
-        self.assertEqual(max(load.stored(server, room).values()), 701, "the numbers of the lost are not used again")
+        self.assertEqual(max(load.stored(server, room).values()), 1_000_701, "the numbers of the lost are not used again")
 
     def test_messages_behind_a_lost_entry_keep_their_numbers(self):
         """Else the deletion that follows them in the log would take another one."""
@@ -363,6 +363,8 @@ class Damage(srv.Running, unittest.TestCase):
         self.assertEqual(command("repair-data", data)[0], 1)
         self.assertEqual(load.stored(server.start(), room), {"no-%d" % seq: seq for seq in (1, 2, 4, 5, 6, 8, 9)})
         self.assertEqual(server.post("/message/sync", {"uid": "reader", "limit": 20})[1][-1]["message_seq"], 9)
+        load.post_message(server, room)
+        self.assertEqual(max(load.stored(server, room).values()), 1_000_010, "only new messages skip numbers")
 
     def test_each_file_in_turn(self):
         for name, change in self.cases():

@@ -13,6 +13,7 @@
  * Measured: a row per message under a random key cost a fifth of the server's CPU, most of it
  * sorting at flush. */
 #include "im/channel/msgno.h"
+#include "im/channel/before_skip.h"
 #include "im/channel/bounds.h"
 #include "im/channel/load.h"
 #include "im/channel/revision.h"
@@ -102,7 +103,7 @@ static void msgno_filter_rebuild(struct im_msgnos *m)
 
 size_t im_msgnos_bytes(const struct im_msgnos *m)
 {
-    return m->cap * (sizeof(*m->fp) + FILTER_BITS / 8);
+    return m->cap * (sizeof(*m->fp) + FILTER_BITS / 8) + im_before_skip_bytes(m->before_skip);
 }
 
 static int msgno_grow(struct im_msgnos *m)
@@ -231,6 +232,35 @@ static bool msgno_restarts_after(struct im_skip skip)
     return skip.first == 1 || skip.last - skip.first >= WINDOW;
 }
 
+/* Gives the blocks of the window before the channel's last skip to before_skip.c. */
+static int msgno_read_before_skip(struct im_slot *is, struct im_channel *ch,
+                                  const struct im_skips *skips)
+{
+    const struct wk_channel_key key = im_channel_key(ch);
+    const struct im_skip skip = skips->ranges[skips->n - 1];
+    const uint64_t last = skip.first - 1;
+    struct im_msgnos one = { .is = is };
+    uint64_t seq = im_skips_back(skips, last, WINDOW);
+    int rc = WKIM_OK;
+
+    while (rc == WKIM_OK && (seq = im_skips_forward(skips, seq, 1)) <= last) {
+        const uint64_t block = (seq - 1) / BLOCK;
+
+        one.first_seq = block * BLOCK + 1;
+        one.n = 0;
+        rc = msgno_load_block(&one, &key, block, last);
+        if (rc == WKIM_OK)
+            rc = im_before_skip_add(&ch->msgnos, &one, last);
+        seq = (block + 1) * BLOCK;
+    }
+    is->msgno_bytes -= im_msgnos_bytes(&one);
+    im_msgnos_fini(&one);
+    if (rc == WKIM_OK && last && (ch->row.holed_to || ch->row.retained_from))
+        rc = im_before_skip_add_tombstones(ch, last);
+    im_before_skip_seal(&ch->msgnos, skips, skip);
+    return rc;
+}
+
 int im_msgnos_read(struct im_slot *is, struct im_channel *ch)
 {
     struct im_msgnos *m = &ch->msgnos;
@@ -258,6 +288,9 @@ int im_msgnos_read(struct im_slot *is, struct im_channel *ch)
         rc = wk_row_scan(wk_slot_store(is->slot), wk_slot_id(is->slot), IM_TABLE_TOMBSTONE,
                          im_key_with_name(&k, &key, WK_LIT("")), WK_LIT(""), msgno_take_tombstone,
                          m);
+    if (rc == WKIM_OK && !is->original && skips.n &&
+        ch->last_seq < skips.ranges[skips.n - 1].last + WINDOW)
+        rc = msgno_read_before_skip(is, ch, &skips);
     m->loaded = rc == WKIM_OK;
     return rc;
 }
@@ -270,8 +303,10 @@ static int msgno_ensure(struct im_slot *is, struct im_channel *ch)
 int im_msgno_skip(struct im_slot *is, struct im_channel *ch, uint64_t count)
 {
     const struct im_skip skip = { ch->last_seq + 1, ch->last_seq + count };
-    const int rc = msgno_ensure(is, ch);
+    int rc = msgno_ensure(is, ch);
 
+    if (rc == WKIM_OK)
+        rc = im_before_skip_keep(ch, skip);
     if (rc == WKIM_OK && msgno_restarts_after(skip)) {
         ch->msgnos.first_seq = skip.last / BLOCK * BLOCK + 1;
         ch->msgnos.n = 0;
@@ -283,6 +318,7 @@ void im_msgnos_fini(struct im_msgnos *m)
 {
     wk_free(m->fp);
     wk_free(m->filter);
+    wk_free(m->before_skip);
     *m = (struct im_msgnos){ 0 };
 }
 
@@ -311,6 +347,14 @@ int im_msgno_find(struct im_slot *is, struct im_channel *ch, wkim_slice client_m
         }
     }
     return rc;
+}
+
+int im_msgno_find_early(struct im_slot *is, struct im_channel *ch, wkim_slice client_msg_no,
+                        int (*each)(void *arg, uint64_t seq), void *arg)
+{
+    const int rc = im_msgno_find(is, ch, client_msg_no, each, arg);
+
+    return rc ? rc : im_before_skip_find(ch, im_msgno_fingerprint(client_msg_no), each, arg);
 }
 
 /* A tombstone or a floor as this round has left it.  Their keys differ in length. */

@@ -10,6 +10,9 @@
  * WKIM_ENOTFOUND: that message is gone, go on.  The same ones on every replica. */
 int im_msgno_find(struct im_slot *is, struct im_channel *ch, wkim_slice client_msg_no,
                   int (*each)(void *arg, uint64_t seq), void *arg);
+/* The same, and then also before the channel's last skip (before_skip.c).  Not for apply. */
+int im_msgno_find_early(struct im_slot *is, struct im_channel *ch, wkim_slice client_msg_no,
+                        int (*each)(void *arg, uint64_t seq), void *arg);
 int im_msgno_add(struct im_slot *is, struct wk_txn *txn, struct im_channel *ch, uint64_t seq,
                  wkim_slice client_msg_no, size_t record_bytes);
 /* Writes the row of the newest fingerprints before it is full. */

@@ -395,8 +395,29 @@ static int message_find_repeated(struct known *k, struct im_channel *ch)
     k->ch = ch;
     if (!im_repeat_is_possible(k->is->im, r))
         return WKIM_OK;
-    const int rc = im_msgno_find(k->is, ch, r->client_msg_no, message_compare_early, k);
+    const int rc = im_msgno_find_early(k->is, ch, r->client_msg_no, message_compare_early, k);
     return rc < 0 ? rc : WKIM_OK;
+}
+
+/* Apply does not look beyond a skip, so the leader answers such a repeat.  The skip may also be
+ * taken by a send that is still on its way through the log.  Returns whether it has answered. */
+static bool message_answer_across_skip(struct im_slot *is, struct wk_call *c,
+                                       const struct wk_record *r)
+{
+    struct known k = { .is = is, .r = r };
+    struct im_channel *ch;
+
+    if (!is->restored.state.skip || !im_repeat_is_possible(is->im, r))
+        return false;
+    c->code = im_channel_get(is, r->channel_type, r->channel_id, &ch);
+    if (c->code == WKIM_OK && (ch->msgnos.before_skip || im_skip_may_be_due(is, ch)))
+        c->code = message_find_repeated(&k, ch);
+    if (c->code == WKIM_OK && !k.duplicate)
+        return false;
+    c->reason = k.duplicate ? WKIM_REASON_SUCCESS : 0;
+    c->number[0] = (uint64_t)(k.duplicate ? k.message_id : r->message_id);
+    c->number[1] = k.duplicate ? k.seq : 0;
+    return true;
 }
 
 /* A class that has used up its read budget finds nothing, and keeps its refusal. */
@@ -508,9 +529,9 @@ enum wk_call_result im_send_admit(struct im_slot *is, struct wk_call *c,
     if (why == IM_PERMITTED && live && !typing)
         why = message_pay_live(is, ch, &r, h.bits & IM_SEND_API);
     message_count_api(is, &h, &r);
-    if (why != IM_PERMITTED) {
+    if (why != IM_PERMITTED || message_answer_across_skip(is, c, &r)) {
         im_channel_trim(is);
-        return message_refuse_sender(c, why, r.message_id);
+        return why == IM_PERMITTED ? WK_CALL_DONE : message_refuse_sender(c, why, r.message_id);
     }
     c->reason = WKIM_REASON_SUCCESS;
     wk_record_patch(c->in->p + (h.record.p - c->in->p), message_least_seq(is, ch, &channel, &r),

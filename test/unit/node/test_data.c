@@ -126,6 +126,32 @@ static void has_all_messages(void)
     node_stop(&t);
 }
 
+static int64_t send_from_u2(const char *payload)
+{
+    node_start(&t, NULL);
+    assert_int_equal(call_send(&t, "u2", "u1", payload, NULL), WKIM_OK);
+    assert_int_equal(take_code(t.q), WKIM_OK);
+    const int64_t seq = last_seq("u2", "u1");
+
+    node_stop(&t);
+    return seq;
+}
+
+/* The second loss takes the first repair's skip with it. */
+static void numbers_are_skipped_after_each_loss(void **state)
+{
+    (void)state;
+    change("cp -a state ../older");
+    change("rm -r log");
+    assert_int_equal(repair(), 8);
+    assert_int_equal(send_from_u2("first"), 1000002);
+    change("rm -r log state && mv ../older state");
+    assert_int_equal(repair(), 8);
+    assert_int_equal(send_from_u2("second"), 2000002);
+    assert_int_equal(repair(), 0);
+    assert_int_equal(send_from_u2("third"), 2000003);
+}
+
 static void rows_of_a_damaged_block_come_back_from_a_log_that_is_whole(void **state)
 {
     (void)state;
@@ -260,6 +286,7 @@ int main(void)
                                         setup, teardown),
         cmocka_unit_test_setup_teardown(
             a_log_that_vanished_is_told_also_when_the_state_does_not_open, setup, teardown),
+        cmocka_unit_test_setup_teardown(numbers_are_skipped_after_each_loss, setup, teardown),
         cmocka_unit_test_setup_teardown(numbers_of_a_slot_that_lost_nothing_stay, setup, teardown),
         cmocka_unit_test_setup_teardown(a_table_that_a_killed_merge_left_twice_stops_no_repair,
                                         setup, teardown),

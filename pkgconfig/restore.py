@@ -24,7 +24,7 @@ BACKUPS = Path("/backups")
 # The entry point looks for this file in rootDir. It says CLEARED once the old data is safe, and whatever lies in
 # dataDir after that is only the remains of an earlier attempt.
 GATE, CLOSED, CLEARED = "RESTORE_PENDING", "closed\n", "cleared\n"
-RESTORABLE = 0, 3  # With 3, check-backup has found damaged attachments, which the restore leaves out.
+RESTORABLE = 0, 3  # With 3, the backup lacks attachments or has damaged ones, and the rest can be restored.
 
 
 class Failure(Exception):

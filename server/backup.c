@@ -19,7 +19,7 @@
 #define STATUS_S 5
 #define LOG_EVERY_S 10 /* progress, unless it goes to a terminal */
 #define MISSING_SHOWN 20
-#define EXIT_DAMAGED_FILES 3 /* check-backup: all can be restored but some attachments */
+#define EXIT_LACKS_FILES 3 /* check-backup: all can be restored but some attachments */
 
 /* A thread shows progress and keeps the stream's lease while the main thread blocks. */
 struct watch {
@@ -35,6 +35,26 @@ static long long backup_number(const json_t *object, const char *name)
     return json_integer_value(json_object_get(object, name));
 }
 
+struct size_text {
+    char text[32];
+};
+
+static struct size_text backup_size(unsigned long long bytes)
+{
+    static const char *const units[] = {"KiB", "MiB", "GiB", "TiB"};
+    struct size_text out;
+    double amount = (double)bytes / 1024;
+    size_t unit = 0;
+
+    for (; amount >= 1024 && unit + 1 < sizeof(units) / sizeof(*units); unit++)
+        amount /= 1024;
+    if (bytes < 1024)
+        (void)snprintf(out.text, sizeof(out.text), "%llu bytes", bytes);
+    else
+        (void)snprintf(out.text, sizeof(out.text), "%.1f %s", amount, units[unit]);
+    return out;
+}
+
 static void backup_show(const char *doing, long long slots, long long all, long long bytes)
 {
     static time_t shown;
@@ -43,8 +63,8 @@ static void backup_show(const char *doing, long long slots, long long all, long 
     if (now >= shown && now < shown + (isatty(STDERR_FILENO) ? 1 : LOG_EVERY_S))
         return;
     shown = now;
-    fprintf(stderr, "%s: %lld%%, %lld/%lld slots, %.1f MiB\n", doing, all ? 100 * slots / all : 0,
-            slots, all, (double)bytes / (1 << 20));
+    fprintf(stderr, "%s: %lld%%, %lld/%lld slots, %s\n", doing, all ? 100 * slots / all : 0,
+            slots, all, backup_size((unsigned long long)bytes).text);
 }
 
 /* Silent.  Without `stored`, a close cancels the stream. */
@@ -369,8 +389,8 @@ static void backup_tell_restored(const char *command, const wkim_backup_files *f
                                  const struct loading *l)
 {
     if (files->files)
-        printf("%s: %llu attachments, %.1f MiB\n", command, (unsigned long long)files->files,
-               (double)files->bytes / (1 << 20));
+        printf("%s: %llu attachments, %s\n", command, (unsigned long long)files->files,
+               backup_size(files->bytes).text);
     if (files->left_out == WKIM_LEFT_OUT_BUCKET)
         fprintf(stderr, "%s: the attachments in the bucket are not included\n", command);
     else if (files->left_out)
@@ -383,7 +403,7 @@ static void backup_tell_restored(const char *command, const wkim_backup_files *f
         fprintf(stderr, "%s: the backup lacks %llu attachments that messages carry%s\n", command,
                 (unsigned long long)files->missing,
                 files->missing > MISSING_SHOWN ? ", such as:" : ":");
-    for (size_t i = 0; i < l->n_missing; i++)
+    for (size_t i = 0; files->missing && i < l->n_missing; i++)
         fprintf(stderr, "  %s\n", l->missing[i]);
 }
 
@@ -442,11 +462,14 @@ int wk_restore_command(const wkim_config *cfg, const struct wk_options *o, const
         printf("restore: this is a rehearsal. It never deletes attachments, sends no webhooks, and "
                "copies nothing into a folder that has another cluster's attachments\n");
     backup_tell_restored(command, &files, &l);
+    if (files.missing && !files.files && !data_dir && !node)
+        fprintf(stderr, "hint: name the attachments with --files-from DIR, or check only the "
+                        "messages with --no-files\n");
     if (data_dir && !wk_process_warn_if_not_kept())
         printf("restore: start it as a node alone; empty nodes may then join it\n");
     if (node)
-        printf("restore: %.1f MiB in %lld s; the cluster serves clients\n",
-               (double)b.bytes / (1 << 20), (long long)(time(NULL) - l.began));
+        printf("restore: %s in %lld s; the cluster serves clients\n", backup_size(b.bytes).text,
+               (long long)(time(NULL) - l.began));
     if (how.skip_seq == WKIM_SKIP_SEQ_NONE)
         printf("restore: with --skip-seq 0, the numbers of lost messages are used again. Clients "
                "that have cached those miss new messages until they drop their history\n");
@@ -454,7 +477,7 @@ int wk_restore_command(const wkim_config *cfg, const struct wk_options *o, const
         printf("restore: every channel continues %s sequence numbers later\n", o->skip_seq);
     else if (data_dir || node)
         printf("restore: every channel continues at least 1000000 sequence numbers later\n");
-    return files.damaged && !data_dir && !node ? EXIT_DAMAGED_FILES : 0;
+    return (files.damaged || files.missing) && !data_dir && !node ? EXIT_LACKS_FILES : 0;
 }
 
 static int backup_restore_lost(const wkim_config *cfg, const struct wk_options *o, wkim_node *node)

@@ -33,7 +33,7 @@ WKIM_API const wkim_backup *wkim_reply_backup(const wkim_reply *r);
  *   WKIM_ENOLEADER, WKIM_ETIMEOUT  a slot does not serve or lags for 30 s, or a node was lost
  *   WKIM_ENOSPC     the file would not leave storage.reserve free
  *   WKIM_ESTOPPED   the node stops;  WKIM_EIO
- * If only the attachments fail, with WKIM_ENOSPC or WKIM_EIO, the file with the messages stays.
+ * If only the attachments fail, with WKIM_ENOSPC or WKIM_EIO, the error says where the file is.
  * After a failure, the verdict has backup_failed until a later backup succeeds.
  * At once WKIM_EBUSY: another backup of this node is under way. */
 WKIM_API int wkim_node_backup(wkim_node *n, const char *dir, wkim_queue *q, uint64_t tag);
@@ -52,7 +52,7 @@ typedef struct wkim_backup_files {
     uint64_t missing;      /* a check or restore: messages carry them, and the backup lacks them */
     uint32_t left_out;     /* enum wkim_left_out */
     uint32_t reserved;
-    uint64_t damaged; /* They do not match their digest, and are in none of the first three. */
+    uint64_t damaged; /* They do not match their digest or have gone; in none of the first three. */
 } wkim_backup_files;
 /* Every answer that has a wkim_backup has this too.  Borrowed from the reply. */
 WKIM_API const wkim_backup_files *wkim_reply_backup_files(const wkim_reply *r);
@@ -120,10 +120,10 @@ WKIM_API int wkim_node_backup_status(const wkim_node *n, wkim_backup_status *out
  * `dir` is a backup's folder, its file, or a pipe such as /dev/fd/3. */
 
 /* Whether the backup can be restored; changes nothing.  WKIM_ENOTFOUND: there is none, or it lacks
- * slots; WKIM_ECORRUPT: unfinished or damaged; WKIM_EINVAL: files of different clusters;
- * WKIM_EVERSION: of a newer library. */
+ * slots; WKIM_ECORRUPT: it is unfinished or damaged, or lacks attachments; WKIM_EINVAL: files of
+ * different clusters; WKIM_EVERSION: of a newer library. */
 WKIM_API int wkim_backup_check(const char *dir, wkim_backup *out);
-/* Checks the backup as above, then makes data_dir (the key dataDir) from it.  WKIM_EEXIST: data_dir
+/* Checks the messages as above, and makes data_dir (the key dataDir) from it.  WKIM_EEXIST: that
  * has data, which are never overwritten.  A restore that was cut off leaves a directory on which no
  * node starts, until the restore is repeated.
  *
@@ -216,7 +216,7 @@ typedef struct wkim_restore_options {
  *   WKIM_ECONFLICT  a later restore has taken over */
 WKIM_API int wkim_restore(const wkim_restore_options *options, wkim_backup *out);
 /* As wkim_backup_check, and fills options->files.  data_dir and node must be NULL.  Missing or
- * damaged attachments are no error. */
+ * damaged attachments are no error if `files` or a callback is set to hear of them. */
 WKIM_API int wkim_backup_check_with(const wkim_restore_options *options, wkim_backup *out);
 
 #ifdef __cplusplus

@@ -48,9 +48,9 @@ struct wk_backup_source {
     void *user;
     struct wk_backup_progress *progress;
 };
-/* Writes the node's file into dir; after a failure there is none. */
-int wk_backup_save(const struct wk_backup_source *from, const char *dir, uint32_t node_id,
-                   uint64_t reserve, wkim_error *err);
+/* Fills a file that was just created, and syncs it. */
+struct wk_backup_file;
+int wk_backup_save(const struct wk_backup_source *from, struct wk_backup_file *to, wkim_error *err);
 /* Gives the same bytes to emit, with from->user. */
 typedef int (*wk_backup_emit_fn)(void *user, wkim_slice bytes);
 int wk_backup_stream(const struct wk_backup_source *from, wk_backup_emit_fn emit, wkim_error *err);

@@ -16,6 +16,8 @@
 
 #include "backup/file.h"
 #include "backup/label.h"
+#include "backup/lost.h"
+#include "backup/saved_list.h"
 #include "base/clock.h"
 #include "base/folder.h"
 #include "base/mem.h"
@@ -26,6 +28,7 @@
 #define CHUNK_BYTES (1u << 20)
 #define NAME_BYTES (IM_FILE_ID_BYTES + sizeof(WK_LABEL_ENDING))
 #define ROUND_FILE "links.round" /* It counts the backups that have each linked the one before. */
+#define AWAITED " awaited\n"
 #define FILE_MODE 0660
 #define FOLDER_MODE 0770
 #define DELETED 1 /* The source has lost the file since it was listed. */
@@ -87,16 +90,21 @@ char *wk_files_root(const wkim_config *cfg)
 
 /* ---- the source ------------------------------------------------------------------------------ */
 
-static int files_source_require_mounted(const struct wk_files_source *s, wkim_error *err)
+int wk_files_require_mounted(const char *root, wkim_error *err)
 {
-    const int has = s->is_saved ? 1 : wk_files_are_in(s->root, err);
+    const int has = wk_files_are_in(root, err);
 
     if (has)
         return has < 0 ? has : WKIM_OK;
     return wk_fail(err, WKIM_EIO,
                    "the attachments are not in %.150s: it has no subfolder meta, so "
                    "its volume may not be mounted",
-                   s->root);
+                   root);
+}
+
+static int files_source_require_mounted(const struct wk_files_source *s, wkim_error *err)
+{
+    return s->is_saved ? WKIM_OK : wk_files_require_mounted(s->root, err);
 }
 
 /* Returns false and leaves the cause in errno. */
@@ -147,16 +155,47 @@ static int files_source_step(struct wk_files_source *s, struct wk_buf *out, wkim
     return WKIM_OK;
 }
 
-static int files_source_list(struct wk_files_source *s, struct wk_buf *out, wkim_error *err)
+/* An upload places its file and then drops its entry.  So with the entries listed first, each
+ * upload is in one of the two lists. */
+static int files_source_step_awaited(struct wk_files_source *s, struct wk_buf *out, wkim_error *err)
+{
+    char id[IM_FILE_ID_BYTES + 1];
+    int error = 0;
+    const struct dirent *e = wk_folder_next(s->meta, &error);
+
+    if (e && wk_listed_parse(WK_FILES_AWAITED, e->d_name, id))
+        wk_buf_printf(out, "%s" AWAITED, id);
+    if (!e) {
+        closedir(s->meta);
+        s->meta = nullptr;
+    }
+    errno = error;
+    return error ? files_fail(err, s->root, "meta") : WKIM_OK;
+}
+
+static int files_source_begin(struct wk_files_source *s, bool with_awaited, wkim_error *err)
+{
+    char meta[PATH_MAX];
+    const int rc = wk_backup_path(meta, s->root, "meta", err);
+
+    if (rc == WKIM_OK && with_awaited && !(s->meta = opendir(meta)))
+        return files_fail(err, s->root, "meta");
+    if (rc == WKIM_OK && !files_source_enter(s, AT_FDCWD, s->root, 0))
+        return files_fail(err, s->root, "");
+    return rc;
+}
+
+static int files_source_list(struct wk_files_source *s, uint64_t offset, struct wk_buf *out,
+                             wkim_error *err)
 {
     int rc = files_source_require_mounted(s, err);
 
-    if (rc == WKIM_OK && !s->depth && !s->is_listed && !files_source_enter(s, AT_FDCWD, s->root, 0))
-        rc = files_fail(err, s->root, "");
+    if (rc == WKIM_OK && !s->depth && !s->is_listed)
+        rc = files_source_begin(s, offset == WK_FILES_WITH_AWAITED, err);
     s->visited_bytes = 0;
     while (rc == WKIM_OK && s->depth && out->n < PAGE_BYTES && !out->oom &&
            s->visited_bytes < VISIT_BYTES)
-        rc = files_source_step(s, out, err);
+        rc = s->meta ? files_source_step_awaited(s, out, err) : files_source_step(s, out, err);
     return rc;
 }
 
@@ -197,14 +236,17 @@ int wk_files_read(struct wk_files_source *s, const char *name, uint64_t offset, 
                   wkim_error *err)
 {
     wk_buf_clear(out);
-    const int rc =
-        *name ? files_source_read(s, name, offset, out, err) : files_source_list(s, out, err);
+    const int rc = *name ? files_source_read(s, name, offset, out, err)
+                         : files_source_list(s, offset, out, err);
 
     return out->oom ? wk_fail(err, WKIM_ENOMEM, "no memory to read attachments") : rc;
 }
 
 void wk_files_source_fini(struct wk_files_source *s)
 {
+    if (s->meta)
+        closedir(s->meta);
+    s->meta = nullptr;
     while (s->depth)
         closedir(s->open[--s->depth]);
 }
@@ -215,6 +257,7 @@ struct reader {
     const wkim_backup_copy_options *o;
     struct wk_files_source source;
     struct wk_buf answer;
+    bool notes_awaited; /* It notes them in o->to. */
     wkim_error *err;
 };
 
@@ -234,6 +277,15 @@ static int files_reader_fetch(struct reader *r, const char *name, uint64_t offse
     return rc;
 }
 
+static int files_reader_note_awaited(const struct reader *r, const char *id)
+{
+    struct wk_listed_file f = { .list = WK_FILES_AWAITED };
+
+    memcpy(f.id, id, IM_FILE_ID_BYTES);
+    errno = wk_listed_put(r->o->to, &f);
+    return errno ? files_fail(r->err, r->o->to, "meta") : WKIM_OK;
+}
+
 /* Ids become paths, so they are checked whoever has listed them. */
 static int files_reader_take_page(const struct reader *r, char *line, wk_files_each_fn each,
                                   void *user)
@@ -243,11 +295,15 @@ static int files_reader_take_page(const struct reader *r, char *line, wk_files_e
     for (char *end; rc == WKIM_OK && *line; line = end + 1) {
         const size_t n = strcspn(line, " ");
         const uint64_t bytes = strtoull(line + n, &end, 10);
+        const bool is_awaited =
+            r->notes_awaited && strncmp(line + n, AWAITED, strlen(AWAITED)) == 0;
 
+        if (is_awaited)
+            end = line + n + strlen(AWAITED) - 1;
         if (*end != '\n' || !im_is_file_id(wk_slice(line, n)))
             return wk_fail(r->err, WKIM_EPROTO, "the list of attachments is malformed");
         line[n] = '\0';
-        rc = each(user, line, bytes);
+        rc = is_awaited ? files_reader_note_awaited(r, line) : each(user, line, bytes);
     }
     return rc;
 }
@@ -256,9 +312,10 @@ static int files_reader_run(struct reader *r, wk_files_each_fn each, void *user)
 {
     struct wk_buf page = WK_BUF_INIT;
     wkim_slice lines = WK_LIT("");
+    const uint64_t kind = r->notes_awaited ? WK_FILES_WITH_AWAITED : 0;
     int rc = WKIM_OK;
 
-    while (rc == WKIM_OK && (rc = files_reader_fetch(r, "", 0, &lines)) == WKIM_OK && lines.n) {
+    while (rc == WKIM_OK && (rc = files_reader_fetch(r, "", kind, &lines)) == WKIM_OK && lines.n) {
         wk_buf_clear(&page);
         wk_buf_bytes(&page, lines.p, lines.n);
         wk_buf_u8(&page, 0);
@@ -284,6 +341,7 @@ int wk_files_each(const char *from, wk_files_each_fn each, void *user, wkim_erro
 struct copy {
     struct reader reader;
     wkim_backup_files *out;
+    FILE *list;       /* A backup lists what it has saved. */
     int to, previous; /* Each is -1 without such a folder. */
     bool is_new;      /* This run has made the target, so that has nothing yet. */
     bool gives_away;  /* Root restores for the server's user, who is `owner`. */
@@ -566,6 +624,8 @@ static int files_copy_one(void *user, const char *id, uint64_t bytes)
         c->out->files++;
         c->out->bytes += a.label.kind == WK_LABEL_DIGEST ? a.label.digest.bytes : bytes;
     }
+    if (rc == WKIM_OK && c->list && fprintf(c->list, "%s\n", id) < 0)
+        return files_copy_fail(c, "meta");
     return rc < 0 ? rc : WKIM_OK;
 }
 
@@ -618,14 +678,22 @@ static int files_copy_all(const wkim_backup_copy_options *o, bool is_saved, uint
         .previous = -1,
         .saved_s = saved_s
     };
+    const bool is_backup = o->fetch && o->to && !is_saved;
     int rc = o->from ? files_source_require_mounted(&c.reader.source, err) : WKIM_OK;
 
+    c.reader.notes_awaited = is_backup;
     if (rc == WKIM_OK && o->to)
         rc = files_copy_open(&c);
+    if (rc == WKIM_OK && is_backup)
+        rc = wk_saved_list_begin(o->to, &c.list, err);
     if (rc == WKIM_OK)
         rc = files_reader_run(&c.reader, files_copy_one, &c);
+    if (c.list && fclose(c.list) != 0 && rc == WKIM_OK)
+        rc = files_copy_fail(&c, "meta");
     if (rc == WKIM_OK && c.to >= 0 && syncfs(c.to) != 0)
         rc = files_copy_fail(&c, "");
+    if (rc == WKIM_OK && is_backup)
+        rc = wk_saved_list_publish(o->to, err);
     if (c.to >= 0)
         close(c.to);
     if (c.previous >= 0)

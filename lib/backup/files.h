@@ -9,6 +9,7 @@
 
 #define WK_BACKUP_FILES "files" /* The attachments of a backup are in this subfolder. */
 #define WK_FILES_DEPTH 3        /* An id has so many parts. */
+#define WK_FILES_WITH_AWAITED 1
 /* With an uploader's part of an id, this names the note that has the second of their erasure. */
 #define WK_FILES_ERASED "meta/erased-%.*s"
 
@@ -20,6 +21,7 @@ struct wk_files_source {
     uint64_t (*visit)(void *user, const char *id);
     void *user;
     uint64_t visited_bytes;
+    DIR *meta; /* It is open while the awaited uploads are listed. */
     DIR *open[WK_FILES_DEPTH];
     int depth; /* So many are open. */
     bool is_listed;
@@ -27,7 +29,9 @@ struct wk_files_source {
 };
 /* Replaces *out with the answer to one request of the copier:
  *
- *   an empty name     the next lines of the form "ID SIZE"; nothing after the last
+ *   an empty name     the next lines of the form "ID SIZE"; nothing after the last.  With the
+ *                     offset WK_FILES_WITH_AWAITED, the list begins with a line "ID awaited" for
+ *                     each upload that has not arrived.  The previous release sends none
  *   ID, or ID.type    the next bytes from `offset`; nothing if the file has been deleted
  *
  * A folder without meta/ is a missing mount, and so an error and not an empty answer. */
@@ -37,7 +41,9 @@ void wk_files_source_fini(struct wk_files_source *s);
 /* Calls `each` for all files of the saved folder `from`, until it fails. */
 typedef int (*wk_files_each_fn)(void *user, const char *id, uint64_t bytes);
 int wk_files_each(const char *from, wk_files_each_fn each, void *user, wkim_error *err);
-/* As wkim_backup_copy_files, and adds to *out.  Without o->to, it only counts. */
+/* As wkim_backup_copy_files, and adds to *out.  Without o->to, it only counts.  What it
+ * gets through o->fetch is a backup, so that gets a list (saved_list.h), and notes the awaited
+ * uploads (lost.h). */
 int wk_files_copy(const wkim_backup_copy_options *o, wkim_backup_files *out, wkim_error *err);
 /* The same from a folder that `is_saved`. */
 int wk_files_copy_back(const wkim_backup_copy_options *o, wkim_backup_files *out, wkim_error *err);
@@ -54,6 +60,8 @@ enum wkim_left_out wk_files_place(const wkim_config *cfg);
 char *wk_files_root(const wkim_config *cfg);
 /* Returns 1 if the folder has meta/, 0 if not, or an error. */
 int wk_files_are_in(const char *root, wkim_error *err);
+/* WKIM_EIO if it has not. */
+int wk_files_require_mounted(const char *root, wkim_error *err);
 /* Finds out whether anybody has stored a file in the folder.  Returns 0 or an errno. */
 int wk_files_find_uploader(const char *root, bool *found);
 #endif

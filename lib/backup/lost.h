@@ -24,6 +24,8 @@ struct wk_listed_file {
 int wk_listed_put(const char *root, const struct wk_listed_file *f);
 /* Returns whether it has removed an entry. */
 bool wk_listed_drop(const char *root, enum wk_file_list list, const char *id);
+/* Whether this name in meta/ is an entry of the list.  If so, it sets `id`. */
+bool wk_listed_parse(enum wk_file_list list, const char *name, char id[IM_FILE_ID_BYTES + 1]);
 bool wk_listed_has(const char *root, enum wk_file_list list, const char *id);
 /* Calls `each` until it returns false.  Returns 0 or an errno. */
 int wk_listed_each(const char *root, enum wk_file_list list,

@@ -11,7 +11,9 @@
 
 #include "backup/file.h"
 #include "backup/later.h"
+#include "backup/lost.h"
 #include "backup/mark.h"
+#include "backup/saved_list.h"
 #include "base/cursor.h"
 #include "base/folder.h"
 #include "base/mem.h"
@@ -82,7 +84,10 @@ int wk_restore_files_begin(struct wk_restore_files *f, const wkim_restore_option
 
     if (rc == WKIM_OK && restores && *f->from && !o->no_files && place == WKIM_LEFT_OUT_FOLDER)
         rc = files_find_target(f, err);
-    f->compares = (o->files || o->missing) && !o->no_files && place != WKIM_LEFT_OUT_BUCKET;
+    if (rc == WKIM_OK && !restores && *f->from && !(f->named = json_object()))
+        rc = wk_fail(err, WKIM_ENOMEM, "no memory to check attachments");
+    f->compares =
+        (!restores || o->files || o->missing) && !o->no_files && place != WKIM_LEFT_OUT_BUCKET;
     if (!*f->from)
         f->result.left_out = place;
     else if (restores ? !f->to : o->no_files)
@@ -105,6 +110,11 @@ static int files_compare_one(struct wk_restore_files *f, wkim_slice key, uint64_
         return wk_backup_errno(err, path);
     if (st.st_size >= 0 && (uint64_t)st.st_size == bytes)
         return WKIM_OK;
+    /* A message can carry a file whose upload has never arrived. */
+    if (st.st_size < 0 && *f->from && wk_listed_has(f->from, WK_FILES_AWAITED, id))
+        return WKIM_OK;
+    if (f->named && json_object_set_new(f->named, id, json_null()) != 0)
+        return wk_fail(err, WKIM_ENOMEM, "no memory to check attachments");
     f->result.missing++;
     if (f->o->missing)
         f->o->missing(f->o->user, id);
@@ -118,10 +128,14 @@ static void files_note_place(struct wk_restore_files *f, uint8_t column, wkim_sl
     wkim_slice key, value;
     uint8_t table;
 
-    while (f->to && wk_later_next_row(column, &c, &table, &key, &value))
-        if (table == WK_LATER_TENURE && key.n == 1 && key.p[0] == IM_TENURE_OF_FOLDER &&
-            im_tenure_decode(&record, value) == WKIM_OK)
+    while (f->o && wk_later_next_row(column, &c, &table, &key, &value)) {
+        if (table != WK_LATER_TENURE || key.n != 1)
+            continue;
+        f->had_bucket |= key.p[0] == IM_TENURE_OF_BUCKET;
+        f->had_folder |= key.p[0] == IM_TENURE_OF_FOLDER;
+        if (key.p[0] == IM_TENURE_OF_FOLDER && im_tenure_decode(&record, value) == WKIM_OK)
             f->place = record.place;
+    }
 }
 
 int wk_restore_files_compare(struct wk_restore_files *f, uint8_t column, wkim_slice rows,
@@ -318,20 +332,62 @@ static void files_advise(const struct wk_restore_files *f)
                       "a folder that no other cluster uses: cp -r BACKUP/files/. FOLDER");
 }
 
+/* ---- the check ------------------------------------------------------------------------------- */
+
+static void files_note_vanished(void *user, const char *id)
+{
+    struct wk_restore_files *f = user;
+
+    if (json_object_get(f->named, id))
+        return;
+    f->result.damaged++;
+    if (f->o->damaged)
+        f->o->damaged(f->o->user, id);
+}
+
+/* A check may run without the cluster's configuration.  That decides only if the cluster has had
+ * both a folder and a bucket. */
+static bool files_are_in_bucket(const struct wk_restore_files *f)
+{
+    return !*f->from && f->had_bucket &&
+           (!f->had_folder || wk_files_place(f->o->config) != WKIM_LEFT_OUT_FOLDER);
+}
+
+static int files_check(struct wk_restore_files *f, wkim_error *err)
+{
+    const wkim_restore_options *o = f->o;
+    const wkim_backup_copy_options how = { .from = f->from,
+                                           .user = o->user,
+                                           .damaged = o->damaged };
+    const bool is_told = o->files || o->damaged;
+    int rc = *f->from ? wk_saved_list_check(f->from, files_note_vanished, f, err) : WKIM_OK;
+
+    if (rc == WKIM_OK && *f->from && is_told)
+        rc = (o->quick ? wk_files_copy_back : wk_files_check)(&how, &f->result, err);
+    if (files_are_in_bucket(f)) {
+        f->result.left_out = WKIM_LEFT_OUT_BUCKET;
+        f->result.missing = 0;
+    }
+    const uint64_t lacking = f->result.missing + f->result.damaged;
+
+    /* A caller that has no way to hear of them must not take the backup for whole. */
+    if (rc == WKIM_OK && lacking && !is_told && !o->missing)
+        return wk_fail(err, WKIM_ECORRUPT, "the backup lacks %" PRIu64 " attachments", lacking);
+    return rc;
+}
+
 int wk_restore_files_end(struct wk_restore_files *f, int rc, wkim_error *err)
 {
+    const wkim_restore_options *o = f->o;
+
     wk_free(f->to);
     f->to = NULL;
-    if (rc == WKIM_OK && f->o)
+    if (rc == WKIM_OK && o)
         files_advise(f);
-    if (rc != WKIM_OK || !f->o || (!f->o->files && !f->o->damaged))
-        return rc;
-    const wkim_backup_copy_options how = { .from = f->from,
-                                           .user = f->o->user,
-                                           .damaged = f->o->damaged };
-
-    if (*f->from && !f->o->node && !f->o->data_dir && !f->o->no_files)
-        rc = (f->o->quick ? wk_files_copy_back : wk_files_check)(&how, &f->result, err);
-    return rc == WKIM_OK && f->o->files ? WK_SIZED_OUT(f->o->files, &f->result, "wkim_backup_files")
-                                        : rc;
+    if (rc == WKIM_OK && o && !o->node && !o->data_dir && !o->no_files)
+        rc = files_check(f, err);
+    json_decref(f->named);
+    f->named = NULL;
+    return rc == WKIM_OK && o && o->files ? WK_SIZED_OUT(o->files, &f->result, "wkim_backup_files")
+                                          : rc;
 }

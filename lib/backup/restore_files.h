@@ -1,6 +1,7 @@
 /* The attachments of a backup that is checked or restored.  Everything here blocks. */
 #ifndef WK_BACKUP_RESTORE_FILES_H
 #define WK_BACKUP_RESTORE_FILES_H
+#include <jansson.h>
 #include <limits.h>
 #include "backup/files.h"
 
@@ -10,6 +11,8 @@ struct wk_restore_files {
     char from[PATH_MAX]; /* This is empty if the backup has no attachments. */
     char *to;            /* This is NULL if they are not restored. */
     bool compares;
+    bool had_folder, had_bucket; /* The backup's cluster has kept attachments there. */
+    json_t *named;               /* A check has named these files as missing. */
     uint64_t place;    /* The backup's cluster knew its folder by this id, unless it is 0. */
     uint64_t withheld; /* The folder lacks so many, and may be another cluster's. */
     wkim_backup_files result;

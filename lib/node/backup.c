@@ -3,7 +3,7 @@
 #include "node/reply.h"
 #include <stdio.h>
 #include <stdlib.h>
-#include "backup/file.h"
+#include "backup/draft.h"
 #include "backup/files.h"
 #include "base/folder.h"
 #include "base/thread.h"
@@ -31,6 +31,7 @@ struct job {
     wkim_error err;      /* other threads read it once `done` is set */
     bool with_files;
     const char *previous; /* behind `dir`; may be empty */
+    struct wk_backup_draft draft; /* of a backup into `dir` */
     struct wk_files_source source;
     struct wk_share share; /* the files of the folder that this backup verifies */
     wkim_backup_files files;
@@ -133,34 +134,43 @@ static int backup_fetch(void *user, const char *name, uint64_t offset, wkim_slic
     return rc;
 }
 
-/* After the messages, so that each of them has its file.  The folder gets its name when whole.
- * If another node's backup has made it already, the missing files are added to it. */
+/* After the messages, so that each of them has its file. */
 static int backup_save_files(struct job *j)
 {
-    char unfinished[PATH_MAX], whole[PATH_MAX], previous[PATH_MAX];
+    char previous[PATH_MAX];
+    const wkim_backup_copy_options how = { .fetch = backup_fetch, .user = j,
+                                           .to = j->draft.files,
+                                           .previous = *j->previous ? previous : NULL,
+                                           .reserve = j->all->reserve };
     int rc = wk_backup_path(previous, j->previous, WK_BACKUP_FILES, &j->err);
 
     if (rc == WKIM_OK)
-        rc = wk_backup_path(whole, j->dir, WK_BACKUP_FILES, &j->err);
-    if (rc == WKIM_OK)
-        rc = wk_backup_path(unfinished, j->dir, WK_BACKUP_FILES ".part", &j->err);
-    if (rc != WKIM_OK)
-        return rc;
-    const bool adds = wk_folder_has(whole) > 0;
-    const wkim_backup_copy_options how = { .fetch = backup_fetch, .user = j,
-                                           .to = adds ? whole : unfinished,
-                                           .previous = *j->previous ? previous : NULL,
-                                           .reserve = j->all->reserve };
-
-    rc = wk_files_copy(&how, &j->files, &j->err);
-    if (rc == WKIM_OK && !adds && rename(unfinished, whole) != 0)
-        rc = wk_backup_errno(&j->err, whole);
-    if (rc == WKIM_OK)
-        return wk_backup_folder_sync(j->dir, &j->err);
+        rc = wk_files_copy(&how, &j->files, &j->err);
     const wkim_error cause = j->err;
 
-    (void)wk_folder_remove(unfinished);
-    return wk_fail(&j->err, rc, "only the messages were saved: %.200s", cause.text);
+    if ((rc != WKIM_ENOSPC && rc != WKIM_EIO) ||
+        wk_backup_draft_keep_messages(&j->draft, NULL) != WKIM_OK)
+        return rc;
+    const char *slash = strrchr(j->draft.folder, '/');
+
+    return wk_fail(&j->err, rc, "only the messages were saved, in %.60s: %.160s",
+                   slash ? slash + 1 : j->draft.folder, cause.text);
+}
+
+static int backup_save(struct job *j, const struct wk_backup_source *from)
+{
+    j->draft = (struct wk_backup_draft){ .file.reserve = j->all->reserve };
+    int rc =
+        wk_backup_draft_begin(&j->draft, j->dir, (uint32_t)j->gather.node->set.node_id, &j->err);
+
+    if (rc == WKIM_OK)
+        rc = wk_backup_save(from, &j->draft.file, &j->err);
+    if (rc == WKIM_OK && j->source.root)
+        rc = backup_save_files(j);
+    if (rc == WKIM_OK)
+        rc = wk_backup_draft_publish(&j->draft, &j->err);
+    wk_backup_draft_end(&j->draft);
+    return rc;
 }
 
 /* Waits for the reader's next call, and answers a read with the chunk.  1: it closed the stream. */
@@ -225,8 +235,7 @@ static int backup_make(struct job *j)
     if (slots == 0)
         return wk_fail(&j->err, WKIM_ENOTFOUND, "this node has no replicas: ask another one");
     if (*j->dir)
-        return wk_backup_save(&from, j->dir, (uint32_t)j->gather.node->set.node_id, j->all->reserve,
-                              &j->err);
+        return backup_save(j, &from);
     if (slots < head->slot_count)
         return wk_fail(&j->err, WKIM_EUNSUPPORTED, WK_BACKUP_INCOMPLETE, slots, head->slot_count);
     rc = wk_backup_stream(&from, backup_emit, &j->err);
@@ -304,10 +313,8 @@ static int backup_make_whole(struct job *j, uint64_t began_ms)
 
     if (j->with_files)
         (void)wk_mark_write(n->data_dir, FAILED_MARK, &began_ms, &(wkim_error){ 0 });
-    int rc = backup_make_around_damage(j);
+    const int rc = backup_make_around_damage(j);
 
-    if (rc == WKIM_OK && *j->dir && j->source.root)
-        rc = backup_save_files(j);
     wk_files_source_fini(&j->source);
     if (j->with_files) /* A reader that sees the folder itself, such as restic, lists nothing. */
         wk_file_check_ask(j->gather.node,

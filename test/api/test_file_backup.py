@@ -108,20 +108,35 @@ class Whole(WithBackups):
         self.start()
         file, backups = self.send(b"one"), self.server.root / "data/backups"
         self.assertIn(f"attachments in {self.folder} are not included", self.run_tool("wkim-server backup plain --no-files"))
-        self.assertIn(f"lacks 1 attachments that messages carry:\n  {file}", self.shell(f"wkim-server check-backup {backups}/plain"))
+        self.assertIn(f"lacks 1 attachments that messages carry:\n  {file}", self.shell(f"wkim-server check-backup {backups}/plain", 3))
+        self.shell(f"wkim-server check-backup {backups}/plain --no-files")
         self.assertIn("1 attachments", self.run_tool("wkim-server backup one"))
         self.run_tool("wkim-server backup two --files --previous one")
         self.assertTrue((backups / "one/files" / file).samefile(backups / "two/files" / file))
         self.assertNotIn("lacks", self.shell(f"wkim-server check-backup {backups}/two"))
         self.run_tool("wkim-server backup - --files-to fetched >stream")
-        (backups / "two/files/meta").rmdir()   # A copy through object storage loses empty folders.
+        shutil.rmtree(backups / "two/files/meta")   # An older backup's is empty, so a copy through object storage loses it.
         for source in f"{backups}/two", "- --files-from fetched <stream":
             self.lose_everything()
             self.server.start()
             self.assertNotIn("not included", self.run_tool(f"wkim-server restore {source} --online"))
             self.assert_serves(file, b"one")
         (backups / "one/files" / file).unlink()
-        self.assertIn(file, self.shell(f"wkim-server check-backup {backups}/one"))
+        self.assertEqual(self.shell(f"wkim-server check-backup {backups}/one", 3).count(file), 1)
+
+    def test_a_backup_passes_its_check_only_with_all_that_it_has_saved(self) -> None:
+        self.start()
+        never, unsent = self.ann.ask(4), self.ann.store(b"unsent")
+        User(self.server, "ann").send(json.dumps({"type": 8, "url": never["file_id"]}))
+        srv.wait_for(lambda: any(self.folder.glob(f"meta/awaited-*{never['file_id'][-32:]}")))
+        self.run_tool("wkim-server backup one")
+        self.assertNotIn("lacks", self.run_tool("wkim-backup backups 1"))
+        for backup in self.server.root / "data/backups/one", *self.backups():
+            self.assertIn("1 attachments, 6 bytes", self.shell(f"wkim-server check-backup {backup}"))
+            (backup / "files" / unsent).unlink()
+            self.assertIn(unsent, self.shell(f"wkim-server check-backup {backup} --quick", 3))
+            (backup / "files/meta/saved").rename(backup / "files/meta/saved.part")   # An interrupted --files-to leaves this.
+            self.assertIn("unfinished", self.shell(f"wkim-server check-backup {backup}", 1))
 
     def test_only_a_backup_with_all_files_is_the_last_good_one(self) -> None:
         self.start()
@@ -386,7 +401,7 @@ class Damage(WithBackups):
         file = self.send(b"right")
         flip(self.folder / file)
         self.assertIn("1 damaged attachments", self.run_tool("wkim-server backup one"))
-        self.assertIn(f"messages carry:\n  {file}", self.shell(f"wkim-server check-backup {self.server.root}/data/backups/one"))
+        self.assertIn(f"messages carry:\n  {file}", self.shell(f"wkim-server check-backup {self.server.root}/data/backups/one", 3))
         self.assert_lost(1)
 
     def test_lost_files_are_in_the_verdict_until_they_are_back_or_deleted(self) -> None:
@@ -483,14 +498,17 @@ class Failures(WithBackups):
             self.assertEqual(said.count("may not be mounted"), 1, said)
             self.assert_failed()
         [messages] = self.backups("incomplete")
-        self.assertIn("has all", self.shell(f"wkim-server check-backup {messages}"))
+        self.assertIn("has all", self.shell(f"wkim-server check-backup {messages}", 3))
         self.assertIn("only the messages", self.run_tool("wkim-server backup on-node", 1))
-        self.assertEqual([each.suffix for each in (self.server.root / "data/backups/on-node").iterdir()], [".backup"])
+        on_node = self.server.root / "data/backups"
+        self.assertRegex(" ".join(str(each.relative_to(on_node)) for each in on_node.glob("*/*")), r"^on-node\.incomplete-\d+/node-\d+\.backup$")
         self.server.stop()
         (self.dir / "away").rename(self.folder)
         self.server.start()
         srv.wait_for(self.shows_failure)
         srv.wait_for(lambda: self.metric("wkim_verdict") == 1)   # WkimVerdictDegraded fires on this.
+        self.run_tool("wkim-server backup on-node")
+        self.assertEqual([each.name for each in on_node.iterdir()], ["on-node"])
         self.back_up()
 
     @srv.privileged

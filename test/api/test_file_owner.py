@@ -239,6 +239,26 @@ class OddBuckets(test_file_life.WithBucket):
         erase(self.server, "ann")
         self.assertEqual(self.kept(), set())
 
+    def test_a_version_id_proves_no_versions_but_a_delete_marker_does(self) -> None:
+        self.bucket.lacks_versions = True
+        self.start(deleteAfter="1s")
+        deleted, _ = self.upload(), self.upload()
+        self.server.post("/file/delete", {"file_id": deleted})
+        srv.wait_for(lambda: self.get(deleted)["state"] == "deleted")
+        erase(self.server, "ann")
+        self.assertEqual((self.kept(), troubles(self.server)), (set(), {}))
+        self.bucket.marks_deletions = True
+        self.server.post("/file/delete", {"file_id": self.bob.store(b"hidden")})
+        srv.eventually(lambda: self.assertIn("old versions stay", str(troubles(self.server))))
+
+    def test_a_backup_passes_its_check_without_the_configuration(self) -> None:
+        self.start(deleteAfter="1s")
+        self.send(self.upload())
+        erase(self.server, "bob")   # This makes the cluster record its bucket at once.
+        command(self.server, "backup", "one")
+        done = subprocess.run([srv.PROGRAM, "check-backup", self.server.root / "data/backups/one"], text=True, check=False, capture_output=True)
+        self.assertEqual((done.returncode, done.stderr), (0, "check-backup: the attachments in the bucket are not included\n"))
+
     def test_versions_that_stay_are_in_the_verdict(self) -> None:
         self.bucket.hides = True
         self.start(deleteAfter="1s")

@@ -76,6 +76,33 @@ class Restic(Backups, unittest.TestCase):
         node.start()
         self.assertEqual(srv.eventually(lambda: ann.read(file)), (200, b"kept"))
 
+    def wrap_restic(self, node: srv.Server, script: str) -> str:
+        """Returns the nightly command with a restic that runs the script in place of its snapshot of attachments."""
+        wrapper = node.root / "bin/restic"
+        wrapper.parent.mkdir(exist_ok=True)
+        wrapper.write_text(f'#!/bin/bash\nPATH=${{PATH#*:}}\ncase "$*" in backup*wkim-files*) {script};; *) exec restic "$@";; esac\n')
+        wrapper.chmod(0o755)
+        return "PATH=$PWD/bin:$PATH exec wkim-backup --restic -c wk.json"
+
+    def test_the_snapshot_decides_what_was_saved(self) -> None:
+        disk, link = self.dir / "disk [2]", self.dir / "files"
+        disk.mkdir()
+        link.symlink_to(disk)
+        cluster, ann, _ = start(self, in_folder(link), count=1)
+        kept, deleted, never, node = ann.store(b"kept"), ann.store(b"deleted"), ann.ask(1)["file_id"], cluster.nodes[0]
+        User(node, "ann").send(json.dumps({"type": 8, "urls": [kept, never]}))
+        srv.wait_for(lambda: any(disk.glob(f"meta/awaited-*{never[-32:]}")))
+        self.shell(node, "restic init")
+
+        # restic 0.14 exits with 3 if a file vanishes while it reads.
+        self.assertIn("1 messages, 1 attachments", self.shell(node, self.wrap_restic(node, f'rm {link}/{deleted}; restic "$@"; exit 3')))
+        whole = self.shell(node, "wkim-backup --newest --restic").strip()
+        self.assertIn(f"the snapshot lacks {kept}", self.shell(node, self.wrap_restic(node, f'restic backup --exclude {kept} "${{@:2}}"; exit 3'), 1))
+        self.shell(node, self.wrap_restic(node, "kill -KILL $PPID"), -9)
+        self.assertEqual(self.shell(node, "wkim-backup --newest --restic").strip(), whole)
+        self.shell(node, f"restic restore latest --tag wkim-files --target out; restic dump {whole} wkim | wk check-backup - --files-from 'out{disk}'")
+        self.assertEqual(list(node.root.glob("out/**/key")), [])
+
     def test_the_last_copy_of_a_lost_attachment_is_tagged(self) -> None:
         folder = self.dir / "files"
         cluster, ann, _ = start(self, in_folder(folder), count=1)
@@ -87,7 +114,7 @@ class Restic(Backups, unittest.TestCase):
         self.shell(node, f"restic {repository} restore latest --tag wkim-last-copy --include {folder}/{file} --target /")
         self.assertEqual((folder / file).read_bytes(), b"kept")
         self.shell(node, nightly)
-        self.assertEqual([each["tags"] for each in json.loads(self.shell(node, f"restic {repository} snapshots --json"))], [["nightly"], ["nightly", "wkim-files"]])
+        self.assertEqual([each["tags"] for each in json.loads(self.shell(node, f"restic {repository} snapshots --json"))], [["nightly", "wkim-with-files"], ["nightly", "wkim-files"]])
 
     def test_a_damaged_attachment_does_not_displace_its_last_intact_copy(self) -> None:
         folder = self.dir / "files"

@@ -40,7 +40,7 @@ struct wk_archive {
 struct wk_archive_calls {
     int (*lock)(struct wk_archive *a); /* WKIM_EBUSY: another job runs. */
     int (*list)(struct wk_archive *a); /* Fills `older`. */
-    int (*begin_messages)(struct wk_archive *a, int *fd);
+    int (*begin_messages)(struct wk_archive *a, bool files_follow, int *fd);
     int (*end_messages)(struct wk_archive *a);
     int (*save_files)(struct wk_archive *a, const char *files_dir, wkim_backup_files *out);
     /* Makes the new backup visible, with only the messages unless it `is_whole`.  May be NULL. */

@@ -146,12 +146,13 @@ static int folder_list(struct wk_archive *a)
 
 /* ---- the new backup -------------------------------------------------------------------------- */
 
-static int folder_begin_messages(struct wk_archive *a, int *fd)
+static int folder_begin_messages(struct wk_archive *a, bool files_follow, int *fd)
 {
     struct folder *f = (struct folder *)a;
     char path[PATH_MAX];
     const int rc = wk_backup_path(path, a->scratch, MESSAGES, a->err);
 
+    (void)files_follow;
     if (rc != WKIM_OK)
         return rc;
     *fd = f->messages = open(path, O_WRONLY | O_CREAT | O_EXCL | O_CLOEXEC, 0600);

@@ -10,6 +10,7 @@
 #include <unistd.h>
 
 #include "backup/file.h"
+#include "backup/lost.h"
 #include "base/cursor.h"
 #include "base/mem.h"
 #include "base/sized.h"
@@ -114,10 +115,10 @@ static int job_make_list(struct run *r)
     return r->carried && unlink(path) == 0 ? WKIM_OK : wk_backup_errno(r->err, path);
 }
 
-static int job_save_messages(struct run *r)
+static int job_save_messages(struct run *r, bool files_follow)
 {
     struct wk_backup_file *f = &r->file;
-    int rc = r->archive->calls->begin_messages(r->archive, &r->out);
+    int rc = r->archive->calls->begin_messages(r->archive, files_follow, &r->out);
 
     if (rc != WKIM_OK)
         return rc;
@@ -161,8 +162,10 @@ static int job_keep_last_copies(struct run *r)
     if (fseek(r->carried, 0, SEEK_SET) != 0)
         rc = wk_backup_errno(r->err, r->archive->scratch);
     while (rc == WKIM_OK && fread(&file, sizeof(file), 1, r->carried) == 1) {
-        const int has = wk_archive_has_file(r->archive, r->archive->files, file.id, file.bytes);
+        int has = wk_archive_has_file(r->archive, r->archive->files, file.id, file.bytes);
 
+        if (!has) /* An upload that has never arrived is no loss. */
+            has = wk_listed_has(r->archive->files, WK_FILES_AWAITED, file.id);
         if (has < 0)
             rc = has;
         else if (!has && json_object_set_new(lost, file.id, json_integer((json_int_t)file.bytes)))
@@ -232,7 +235,7 @@ static int job_store(struct run *r, const char *files_dir)
     if (rc == WKIM_OK && has_older && files_dir)
         rc = job_make_list(r);
     if (rc == WKIM_OK)
-        rc = job_save_messages(r);
+        rc = job_save_messages(r, files_dir != NULL);
     if (rc == WKIM_OK && has_older)
         rc = job_keep_predecessors(r);
     if (rc == WKIM_OK && files_dir && (rc = a->calls->save_files(a, files_dir, &files)) != WKIM_OK)

@@ -13,8 +13,9 @@
 
 #define POLL_MS 20
 
-static int output_begin_messages(struct wk_archive *a, int *fd)
+static int output_begin_messages(struct wk_archive *a, bool files_follow, int *fd)
 {
+    (void)files_follow;
     *fd = (int)a->job->fd;
     return WKIM_OK;
 }

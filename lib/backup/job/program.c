@@ -120,10 +120,11 @@ int wk_program_start(struct wk_program *p, const char *const *argv, enum wk_prog
 int wk_program_finish(struct wk_program *p, wkim_error *err)
 {
     const char *name = p->name;
+    const int tolerated = p->tolerated;
     const bool is_told = p->to_guard < 0 || write(p->to_guard, "", 1) == 1;
     const int status = program_end(p);
 
-    if (is_told && status == 0)
+    if (is_told && (status == 0 || (WIFEXITED(status) && WEXITSTATUS(status) == tolerated)))
         return WKIM_OK;
     return wk_fail(err, WKIM_EIO, "%s has failed: see the output of the backup job", name);
 }

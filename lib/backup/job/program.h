@@ -13,8 +13,9 @@ enum wk_program_pipe {
 struct wk_program {
     const char *name;
     pid_t pid, guard;
-    int fd;       /* Our end of the pipe, or -1. */
-    int to_guard; /* -1 without a guard. */
+    int fd;        /* Our end of the pipe, or -1. */
+    int to_guard;  /* -1 without a guard. */
+    int tolerated; /* After the start, the caller may set an exit code that counts as 0 does. */
 };
 /* argv[0] must outlast the program.  After an error, none runs. */
 int wk_program_start(struct wk_program *p, const char *const *argv, enum wk_program_pipe how,

@@ -2,7 +2,10 @@
  * and then the attachments, with the tag wkim-files.  Pins are tags, and the operator prunes with
  * `restic forget --keep-tag wkim-last-copy`.
  *
- * That command keeps some snapshots of each host and path, so both must be the same every night.
+ * A snapshot cannot be renamed, and a change of its tags needs the repository for itself.  So the
+ * first snapshot says by a tag that the second follows, and is no backup without it.
+ *
+ * `forget` keeps some snapshots of each host and path, so both must be the same every night.
  * The host is therefore "wkim" with the operator's tags, and fetched files have a fixed folder. */
 #include "backup/job/archive.h"
 
@@ -16,14 +19,19 @@
 #include "backup/file.h"
 #include "backup/files.h"
 #include "backup/job/program.h"
+#include "backup/job/tally.h"
 #include "backup/label.h"
 #include "base/folder.h"
 #include "base/mem.h"
 
 #define STREAM_NAME "wkim"
 #define TAG_FILES "wkim-files"
-#define TAG_KEEP "wkim-last-copy" /* Every pin has this tag. */
+#define TAG_FILES_FOLLOW "wkim-with-files"
+#define TAG_INCOMPLETE "wkim-incomplete" /* It takes the place of TAG_FILES. */
+#define TAG_KEEP "wkim-last-copy"        /* Every pin has this tag. */
 #define TAG_PREDECESSOR "wkim-predecessor"
+#define EXIT_UNREAD 3 /* restic has written a snapshot without the files that it could not read.   \
+                       */
 #define OPTIONS_MAX 100
 #define WORDS(...) ((const char *const[]){ __VA_ARGS__, NULL })
 
@@ -223,6 +231,20 @@ static unsigned restic_pins(const json_t *snapshot)
     return restic_lists(snapshot, "tags", TAG_KEEP) ? WK_PIN_LAST_COPY : 0;
 }
 
+/* Whether the snapshot at this index is a stream that still waits for its attachments. */
+static bool restic_is_unfinished(const struct restic *r, size_t at)
+{
+    if (!restic_lists(json_array_get(r->snapshots, at), "tags", TAG_FILES_FOLLOW))
+        return false;
+    for (const json_t *next; (next = json_array_get(r->snapshots, ++at));) {
+        if (restic_lists(next, "tags", TAG_FILES))
+            return false;
+        if (restic_lists(next, "paths", "/" STREAM_NAME))
+            break;
+    }
+    return true;
+}
+
 static int restic_list(struct wk_archive *a)
 {
     struct restic *r = (struct restic *)a;
@@ -235,7 +257,8 @@ static int restic_list(struct wk_archive *a)
         const json_t *each = json_array_get(r->snapshots, i);
         const bool has_files = restic_lists(each, "tags", TAG_FILES);
 
-        if (!has_files && !restic_lists(each, "paths", "/" STREAM_NAME))
+        if ((!has_files && !restic_lists(each, "paths", "/" STREAM_NAME)) ||
+            restic_is_unfinished(r, i))
             continue;
         if ((!has_files || !s || *s->files) && !(s = wk_archive_add(a)))
             return WKIM_ENOMEM;
@@ -280,13 +303,13 @@ static int restic_lock(struct wk_archive *a)
     return wk_archive_lock(a, r->lock, place);
 }
 
-static int restic_begin_messages(struct wk_archive *a, int *fd)
+static int restic_begin_messages(struct wk_archive *a, bool files_follow, int *fd)
 {
     struct restic *r = (struct restic *)a;
-    const int rc =
-        restic_start(r, &r->saver,
-                     WORDS("backup", "--host", r->host, "--stdin", "--stdin-filename", STREAM_NAME),
-                     WK_PROGRAM_READS);
+    const int rc = restic_start(r, &r->saver,
+                                WORDS("backup", "--host", r->host, "--stdin", "--stdin-filename",
+                                      STREAM_NAME, files_follow ? "--tag" : NULL, TAG_FILES_FOLLOW),
+                                WK_PROGRAM_READS);
 
     *fd = r->saver.fd;
     return rc;
@@ -297,29 +320,126 @@ static int restic_end_messages(struct wk_archive *a)
     return wk_program_finish(&((struct restic *)a)->saver, a->err);
 }
 
-/* restic reads the node's folder itself if this user on this host can read it. */
+/* Appends the folder's path and `rest` as a pattern of restic, with a NUL. */
+static void restic_put_pattern(struct wk_buf *out, const char *folder, const char *rest)
+{
+    for (const char *c = folder; *c; c++) {
+        if (strchr("*?[\\", *c))
+            wk_buf_u8(out, '\\');
+        wk_buf_u8(out, (uint8_t)*c);
+    }
+    wk_buf_bytes(out, rest, strlen(rest) + 1);
+}
+
+/* Of meta/, a backup needs only the awaited uploads.  Files may be deleted while restic reads, so
+ * it is left to the tally whether an unread file is a failure. */
+static int restic_snapshot_files(struct restic *r)
+{
+    struct wk_archive *a = &r->archive;
+    struct wk_buf meta = WK_BUF_INIT, awaited = WK_BUF_INIT;
+    struct wk_program p;
+    int rc = WKIM_ENOMEM;
+
+    restic_put_pattern(&meta, a->files, "/meta/*");
+    wk_buf_u8(&awaited, '!');
+    restic_put_pattern(&awaited, a->files, "/meta/awaited-*");
+    if (!meta.oom && !awaited.oom)
+        rc = restic_start(r, &p,
+                          WORDS("backup", "--host", r->host, "--tag", TAG_FILES, "--exclude",
+                                (char *)meta.p, "--exclude", (char *)awaited.p, "--", a->files),
+                          WK_PROGRAM_ALONE);
+    if (rc == WKIM_OK) {
+        p.tolerated = EXIT_UNREAD;
+        rc = wk_program_finish(&p, a->err);
+    }
+    wk_buf_fini(&meta);
+    wk_buf_fini(&awaited);
+    return rc;
+}
+
+/* The snapshot of attachments that was not there before this run, or NULL.  After a step of the
+ * clock, it need not be the last one. */
+static const char *restic_new_files(const struct restic *r)
+{
+    for (size_t i = json_array_size(r->snapshots); i-- > 0;) {
+        const json_t *each = json_array_get(r->snapshots, i);
+        bool is_new = restic_lists(each, "tags", TAG_FILES);
+
+        for (size_t k = 0; is_new && k < r->archive.count; k++)
+            is_new = strcmp(r->archive.older[k].files, restic_text(each, "time")) != 0;
+        if (is_new)
+            return restic_text(each, "id");
+    }
+    return NULL;
+}
+
+static void restic_tally_one(void *tally, json_t *entry)
+{
+    if (strcmp(restic_text(entry, "type"), "file") == 0)
+        wk_tally_add_saved(tally, restic_text(entry, "path"),
+                           (uint64_t)json_integer_value(json_object_get(entry, "size")));
+}
+
+/* A snapshot that lacks files may still be of use, so it only loses its tag. */
+static int restic_verify_files(struct restic *r, struct wk_tally *tally)
+{
+    int rc = restic_load(r);
+    const char *snapshot = restic_new_files(r);
+
+    if (rc == WKIM_OK && !snapshot)
+        rc = wk_fail(r->archive.err, WKIM_EIO, "restic has made no snapshot of the attachments");
+    if (rc != WKIM_OK)
+        return rc;
+    rc = restic_ask(r, WORDS("ls", "--json", snapshot), restic_tally_one, tally);
+    if (rc == WKIM_OK)
+        rc = wk_tally_compare(tally);
+    if (rc != WKIM_OK) {
+        const wkim_error cause = *r->archive.err;
+
+        (void)restic_run(
+            r, WORDS("tag", "--quiet", "--remove", TAG_FILES, "--add", TAG_INCOMPLETE, snapshot));
+        *r->archive.err = cause;
+    }
+    return rc;
+}
+
+/* Sets a->files.  restic reads the node's folder itself if this user on this host can read it. */
+static int restic_find_files(struct wk_archive *a, const char *files_dir, wkim_backup_files *out)
+{
+    char key[PATH_MAX], real[PATH_MAX];
+    int rc = wk_backup_path(key, files_dir, "meta/key", a->err);
+    const int probe = rc == WKIM_OK ? open(key, O_RDONLY | O_CLOEXEC) : -1;
+
+    if (probe >= 0)
+        close(probe);
+    else if (rc == WKIM_OK)
+        rc = wk_archive_fetch_files(a, NULL, NULL, out);
+    if (rc != WKIM_OK)
+        return rc;
+    const char *folder = probe >= 0 ? files_dir : a->files;
+
+    /* restic saves a symbolic link as a link, also one that it is given. */
+    if (!realpath(folder, real))
+        return wk_backup_errno(a->err, folder);
+    memcpy(a->files, real, strlen(real) + 1);
+    return WKIM_OK;
+}
+
 static int restic_save_files(struct wk_archive *a, const char *files_dir, wkim_backup_files *out)
 {
     struct restic *r = (struct restic *)a;
-    char key[PATH_MAX], meta[PATH_MAX];
-    int rc = wk_backup_path(key, files_dir, "meta/key", a->err);
-    const int probe = rc == WKIM_OK ? open(key, O_RDONLY | O_CLOEXEC) : -1;
-    const bool is_here = probe >= 0;
+    struct wk_tally tally = { .folder = a->files, .err = a->err };
+    int rc = restic_find_files(a, files_dir, out);
 
-    if (is_here) {
-        close(probe);
-        memcpy(a->files, files_dir, strlen(files_dir) + 1);
-    } else if (rc == WKIM_OK) {
-        rc = wk_archive_fetch_files(a, NULL, NULL, out);
-    }
     if (rc == WKIM_OK)
-        rc = wk_backup_path(meta, a->files, "meta/*", a->err);
+        rc = wk_tally_begin(&tally);
     if (rc == WKIM_OK)
-        rc = restic_run(r, WORDS("backup", "--host", r->host, "--tag", TAG_FILES, "--exclude", meta,
-                                 "--", a->files));
-    /* The count also fails if the folder was unmounted meanwhile. */
-    if (rc == WKIM_OK && is_here)
-        rc = wk_files_copy(&(wkim_backup_copy_options){ .from = files_dir }, out, a->err);
+        rc = restic_snapshot_files(r);
+    if (rc == WKIM_OK)
+        rc = restic_verify_files(r, &tally);
+    out->files = tally.files;
+    out->bytes = tally.bytes;
+    wk_tally_fini(&tally);
     return rc;
 }
 

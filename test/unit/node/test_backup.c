@@ -6,7 +6,8 @@
 #include <sys/resource.h>
 #include <sys/stat.h>
 #include <unistd.h>
-#include "backup/file.h"
+#include "backup/draft.h"
+#include "base/folder.h"
 
 static struct test_node t, copy;
 static char dir[600], file[600], data[600];
@@ -171,20 +172,117 @@ static void damaged_unfinished_and_mixed_backups_are_refused_before_a_write(void
     assert_int_equal(restore_of(file, p, n), WKIM_OK);
 }
 
-static void what_a_killed_backup_left_is_written_over(void **state)
+static bool is_there(const char *folder, const char *rest)
 {
-    char part[700];
+    char path[PATH_MAX + 100];
+
+    snprintf(path, sizeof(path), "%s%s", folder, rest);
+    return access(path, F_OK) == 0;
+}
+
+/* Into a new folder, and into one that is there already. */
+static void what_a_killed_backup_left_has_no_name_and_is_written_over(void **state)
+{
+    static struct wk_backup_draft d;
     (void)state;
 
-    assert_int_equal(backup(), WKIM_OK);
-    snprintf(part, sizeof(part), "%s.part", file);
-    assert_int_equal(rename(file, part), 0);
-    const int fd = open(part, O_WRONLY);
-    assert_int_equal(flock(fd, LOCK_EX), 0); /* somebody still writes it */
-    assert_int_equal(backup(), WKIM_EEXIST);
-    close(fd);
-    assert_int_equal(backup(), WKIM_OK);
-    assert_int_equal(wkim_backup_check(dir, NULL), WKIM_OK);
+    for (int exists = 0; exists < 2; exists++) {
+        d = (struct wk_backup_draft){ 0 };
+        assert_int_equal(wk_backup_draft_begin(&d, dir, 7, NULL), WKIM_OK);
+        assert_true(wk_folder_make(d.files));
+        assert_int_equal(backup(), WKIM_EEXIST); /* somebody still writes it */
+        assert_true(is_there(d.files, ""));
+        wk_backup_file_close(&d.file);
+        assert_int_equal(is_there(dir, ""), exists);
+        assert_int_equal(wkim_backup_check(dir, NULL), WKIM_ENOTFOUND);
+        assert_int_equal(wkim_backup_check(d.folder, NULL), WKIM_ECORRUPT);
+        assert_int_equal(backup(), WKIM_OK);
+        assert_int_equal(wkim_backup_check(dir, NULL), WKIM_OK);
+        assert_false(is_there(d.folder, "") || is_there(dir, "/files"));
+        assert_int_equal(unlink(file), 0);
+    }
+}
+
+static void two_nodes_that_write_one_folder_at_once_both_end_up_in_it(void **state)
+{
+    static struct wk_backup_draft d[2];
+    static const char *const ids[] = {
+        "/00000000000000000000000000000001/00000000000000000000000000000002",
+        "/00000000000000000000000000000001/00000000000000000000000000000003"
+    };
+    const char *const name = "00000000000000000000000000000004";
+    char path[PATH_MAX + 200];
+    (void)state;
+
+    for (uint32_t i = 0; i < 2; i++) {
+        assert_int_equal(wk_backup_draft_begin(&d[i], dir, i + 1, NULL), WKIM_OK);
+        snprintf(path, sizeof(path), "%s%s", d[i].files, ids[i]);
+        assert_true(wk_folder_make(path) && wk_folder_put(path, name, WK_LIT("bytes")));
+    }
+    for (uint32_t i = 0; i < 2; i++) {
+        assert_int_equal(wk_backup_draft_publish(&d[i], NULL), WKIM_OK);
+        wk_backup_draft_end(&d[i]);
+        snprintf(path, sizeof(path), "/files%s/%s", ids[i], name);
+        assert_true(is_there(dir, path) && !is_there(d[i].folder, ""));
+    }
+    assert_true(is_there(dir, "/node-1.backup") && is_there(dir, "/node-2.backup"));
+}
+
+static uint64_t send_once(struct test_node *n, unsigned number)
+{
+    char no[16];
+
+    snprintf(no, sizeof(no), "%u", number);
+    const wkim_send s = { .size = sizeof(s),
+                          .from_uid = text("ann"),
+                          .channel_id = text("ben"),
+                          .client_msg_no = text(no),
+                          .payload = text("p") };
+
+    assert_int_equal(wkim_message_send(n->n, &s, n->q, 0), WKIM_OK);
+    wkim_reply *r = take_reply(n->q);
+    assert_string_equal(wkim_reply_error(r), "");
+    const uint64_t seq = wkim_reply_sent(r)->message_seq;
+    wkim_reply_free(r);
+    return seq;
+}
+
+/* The first message is in a stored block of fingerprints, and the last ones are not. */
+static void a_send_is_recognized_across_skips(void **state)
+{
+    static const uint64_t skips[] = { 1000000, 5000, 6000 };
+    const char *const options[] = { "cluster.nodeId", "7", NULL };
+    uint64_t seqs[140];
+    unsigned sent = 0;
+    (void)state;
+
+    for (; sent < 130; sent++)
+        seqs[sent] = send_once(&t, sent);
+    tmpdir_path(&t.dir, data, sizeof(data), "data");
+    for (size_t round = 0; round < 3; round++) {
+        const wkim_restore_options how = {
+            .size = sizeof(how), .dir = dir, .data_dir = data, .skip_seq = skips[round]
+        };
+
+        assert_int_equal(backup(), WKIM_OK);
+        node_stop(&t);
+        assert_true(wk_folder_remove(data));
+        assert_int_equal(wkim_restore(&how, NULL), WKIM_OK);
+        assert_true(wk_folder_remove(dir));
+        node_start(&t, options);
+        seqs[sent] = send_once(&t, sent);
+        assert_int_equal(seqs[sent], seqs[sent - 1] + skips[round] + 1);
+        sent++;
+        for (int is_reloaded = 0; is_reloaded < 2; is_reloaded++) {
+            if (is_reloaded) {
+                node_stop(&t);
+                node_start(&t, options);
+            }
+            assert_int_equal(send_once(&t, 0), seqs[0]);
+            for (unsigned i = 127; i < sent; i++)
+                assert_int_equal(send_once(&t, i), seqs[i]);
+        }
+    }
 }
 
 /* Checksums are right, so that it shows only when the rows are written. */
@@ -263,6 +361,18 @@ static void a_stream_counts_when_it_is_stored_and_ends_without_a_reader(void **s
     assert_int_equal(wkim_backup_stream_open(t.n, 0, &id), WKIM_OK); /* the stop ends it */
 }
 
+static int save(const struct wk_backup_source *from)
+{
+    static struct wk_backup_draft d;
+
+    d = (struct wk_backup_draft){ 0 };
+    assert_int_equal(wk_backup_draft_begin(&d, dir, 7, NULL), WKIM_OK);
+    const int rc = wk_backup_save(from, &d.file, NULL);
+
+    wk_backup_draft_end(&d);
+    return rc;
+}
+
 static void a_stop_or_a_failing_disk_leaves_no_file(void **state)
 {
     static const struct wk_backup_head head = { .slot_count = 1, .applied = { { 5, 2, 0 } } };
@@ -280,15 +390,15 @@ static void a_stop_or_a_failing_disk_leaves_no_file(void **state)
     assert_int_equal(wkim_node_backup(t.n, dir, t.q, 0), WKIM_ESTOPPED);
     node_stop(&t);
 
-    assert_int_equal(wk_backup_save(&from, dir, 7, 0, NULL), WKIM_ESTOPPED);
+    assert_int_equal(save(&from), WKIM_ESTOPPED);
     result = WKIM_OK;
     signal(SIGXFSZ, SIG_IGN);
     getrlimit(RLIMIT_FSIZE, &was);
     setrlimit(RLIMIT_FSIZE, &(struct rlimit){ 10, was.rlim_max });
-    const int full = wk_backup_save(&from, dir, 7, 0, NULL);
+    const int full = save(&from);
     setrlimit(RLIMIT_FSIZE, &was);
     assert_int_equal(full, WKIM_EIO);
-    assert_int_equal(rmdir(dir), 0);
+    assert_false(is_there(dir, "") || is_there(dir, ".incomplete-7"));
 }
 
 /* The folder lists no loss, and only a node can tell whether that means that there is none. */
@@ -322,7 +432,9 @@ int main(void)
     const struct CMUnitTest tests[] = {
         TEST(what_was_acknowledged_is_restored_while_more_is_written),
         TEST(damaged_unfinished_and_mixed_backups_are_refused_before_a_write),
-        TEST(what_a_killed_backup_left_is_written_over),
+        TEST(what_a_killed_backup_left_has_no_name_and_is_written_over),
+        TEST(two_nodes_that_write_one_folder_at_once_both_end_up_in_it),
+        TEST(a_send_is_recognized_across_skips),
         TEST(no_node_starts_on_a_restore_that_failed_half_way),
         TEST(a_stream_counts_when_it_is_stored_and_ends_without_a_reader),
         TEST(a_stop_or_a_failing_disk_leaves_no_file),

@@ -127,7 +127,7 @@ files:                            # attachments, in a folder or a bucket (docs/f
   #maxSize: 100MiB
   #bytesPerDay: 1GiB              # signed upload bytes per user; 0: no limit
   #minCharge: 0                   # a smaller upload counts as this much of bytesPerDay
-  #deleteAfter: 0                 # the bytes stay so long after the last message; 0: for good
+  #deleteAfter: 7d                # the bytes stay so long after the last message; 0: for good
   #linkExpire: 15m
   #s3:
   #  publicUrl: https://s3.example.com

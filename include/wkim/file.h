@@ -79,7 +79,7 @@ enum wkim_file_kind {
     WKIM_FILE_OTHER = 4
 };
 enum wkim_file_state {
-    WKIM_FILE_UNRECORDED = 0, /* an avatar, an older file, or one that has long been deleted */
+    WKIM_FILE_UNRECORDED = 0, /* an older file or avatar, or one that has long been deleted */
     WKIM_FILE_UPLOADED = 1,   /* its upload was signed, and no message has carried it */
     WKIM_FILE_DECLARED = 2,   /* the same, but it is for a message */
     WKIM_FILE_CARRIED = 3,
@@ -117,9 +117,10 @@ WKIM_API int wkim_file_list(wkim_node *n, wkim_slice login_uid, wkim_slice chann
  * that has ended.  Answers one wkim_file_info; without a record, that has only the id and the URL.
  * It may ask every slot, because an id does not name its channel. */
 WKIM_API int wkim_file_get(wkim_node *n, wkim_slice file_id, wkim_queue *q, uint64_t tag);
-/* Ends the file, whatever carries it, and has its bytes deleted at once, also without
+/* Ends the file, whatever carries or holds it, and has its bytes deleted at once, regardless of
  * files.deleteAfter.  The answer comes when that decision is stored, and wkim_file_get shows the
- * progress.  Answers WKIM_ENOTFOUND if the file has no record, unless a restore has lost it. */
+ * progress.  Answers WKIM_ENOTFOUND if the file has no record, unless a restore has lost it, or it
+ * is an older avatar. */
 WKIM_API int wkim_file_delete(wkim_node *n, wkim_slice file_id, wkim_queue *q, uint64_t tag);
 
 /* These two are for a node in this process that has files.dir, and need no client API.  They block

@@ -53,7 +53,8 @@ WKIM_API int wkim_profiles_get(wkim_node *n, wkim_slice login_uid, const wkim_pr
 WKIM_API const wkim_profile *wkim_reply_profile(const wkim_reply *r, size_t i);
 
 /* As wkim_file_upload and wkim_file_links, for pictures that belong to no channel and that every
- * user may see.  content_type is an image type other than SVG. */
+ * user may see.  content_type is an image type other than SVG.  An avatar ends with the last
+ * profile that has it.  The links then leave it out, and answer WKIM_EDENIED if none is left. */
 WKIM_API int wkim_avatar_upload(wkim_node *n, wkim_slice login_uid, uint64_t bytes,
                                 wkim_slice content_type, wkim_queue *q, uint64_t tag);
 WKIM_API int wkim_avatar_links(wkim_node *n, const wkim_slice *file_ids, size_t n_file_ids,

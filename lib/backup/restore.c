@@ -528,8 +528,10 @@ static int restore_locked(struct restore *r, const char *data_dir)
         rc = wk_restore_files_copy(&r->files, r->newest.unix_ms, r->err);
     if (rc == WKIM_OK && !wk_folder_put(data_dir, IM_TENURE_HOME, WK_LIT("0\n")))
         rc = wk_backup_errno(r->err, data_dir);
-    if (rc == WKIM_OK) /* or the node would take its next start for an upgrade */
-        (void)wk_first_start_note(data_dir, wk_clock_wall_ms(NULL));
+    if (rc == WKIM_OK) { /* or the node would take its next start for an upgrade */
+        (void)wk_first_start_note(data_dir, WK_START_0_10, wk_clock_wall_ms(NULL));
+        (void)wk_first_start_note(data_dir, WK_START_0_11, wk_clock_wall_ms(NULL));
+    }
     return rc == WKIM_OK ? restore_mark(data_dir, false, r->err) : rc;
 }
 

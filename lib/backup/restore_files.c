@@ -294,9 +294,10 @@ static int files_withhold(struct wk_restore_files *f, wkim_error *err)
                   f->o->rehearsal ? ""
                                   : ". If that cluster is gone for good, run `wkim-server proceed` "
                                     "on this one, and then `wkim-server restore BACKUP "
-                                    "--lost-files`. That brings back no avatars. If you need "
-                                    "those, and only if that cluster is gone, move the folder's "
-                                    "content aside and repeat this restore instead");
+                                    "--lost-files`. That brings back no avatars from before "
+                                    "feature level 10. If you need those, and only if that cluster "
+                                    "is gone, move the folder's content aside and repeat this "
+                                    "restore instead");
     return WKIM_OK;
 }
 

@@ -115,7 +115,7 @@ static const struct field {
     OPTIONAL(updated_ms, MESSAGES | RESPONSES | K(PIN), U64),
     OPTIONAL(revoker, MESSAGES, TEXT),
     OPTIONAL(original_digest, MESSAGES, BASE64),
-    OPTIONAL(file_ids, MESSAGES, TEXT),
+    OPTIONAL(file_ids, MESSAGES | K(REPORT), TEXT),
     OPTIONAL(all_devices, K(REVOCATION), BOOL),
     OPTIONAL(expires_ms, K(DEVICE), U64),
     OPTIONAL(implicit, K(CHANNEL), BOOL),

@@ -122,6 +122,19 @@ void wk_changes_report(const wkim_config *c, wkim_config_report_fn report, void 
                     "the results that differ, and the steps for each kind of server");
 }
 
+void wk_changes_report_files(const wkim_config *c, wkim_config_report_fn report, void *user)
+{
+    const bool has_files =
+        *wkim_config_get(c, "files.dir") || *wkim_config_get(c, "files.s3.publicUrl");
+
+    if (has_files && !wkim_config_is_set(c, "files.deleteAfter"))
+        changes_say(report, user,
+                    "upgrade: files.deleteAfter is not set, and is now %s instead of 0: files that "
+                    "have ended are deleted after that time, counted from this release's first "
+                    "start, and an erasure deletes in a bucket too. Set it to 0 to keep them",
+                    wkim_config_get(c, "files.deleteAfter"));
+}
+
 /* Whether the dialect would give the key this value too. */
 static bool changes_dialect_agrees(const wkim_config *c, const struct change *row)
 {

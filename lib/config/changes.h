@@ -11,6 +11,8 @@
 bool wk_changes_default_is_new(const wkim_config *c, const char *key);
 /* Reports, as notes, each result that is no longer what it was, and how to keep the old one. */
 void wk_changes_report(const wkim_config *c, wkim_config_report_fn report, void *user);
+/* Reports what the built-in files.deleteAfter, which 0.10.0 lacked, will do to attachments. */
+void wk_changes_report_files(const wkim_config *c, wkim_config_report_fn report, void *user);
 /* Reports, as notes, the keys that are set to what used to be their default. */
 void wk_changes_report_old_values(const wkim_config *c, wkim_config_report_fn report, void *user);
 #endif

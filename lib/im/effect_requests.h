@@ -1,4 +1,4 @@
-/* The effects that one slot's outbox sends to another (outbox.c, conversation/effects.c). */
+/* The effects that one slot's outbox sends to another (outbox.c, machine/effects.c). */
 #ifndef WK_IM_EFFECT_REQUESTS_H
 #define WK_IM_EFFECT_REQUESTS_H
 #include "im/request.h"

@@ -1,6 +1,7 @@
 /* File ids, and the requests about files.  files/file_records.h explains their records. */
 #ifndef WK_IM_FILE_REQUESTS_H
 #define WK_IM_FILE_REQUESTS_H
+#include <wkim/channel.h>
 #include <wkim/file.h>
 
 #include "im/request.h"
@@ -33,11 +34,38 @@ static inline bool im_is_file_id(wkim_slice id)
     return valid;
 }
 
+static inline bool im_is_avatar_id(wkim_slice id)
+{
+    return im_is_file_id(id) && !memcmp(id.p + IM_FILE_CHANNEL_AT, IM_FILE_AVATARS, IM_FILE_PART);
+}
+
+/* `ids` has ids one after the other. */
+static inline bool im_file_is_among(wkim_slice id, wkim_slice ids)
+{
+    for (size_t at = 0; at + IM_FILE_ID_BYTES <= ids.n; at += IM_FILE_ID_BYTES) {
+        if (wk_slice_eq(id, wk_slice(ids.p + at, IM_FILE_ID_BYTES)))
+            return true;
+    }
+    return false;
+}
+
 static inline bool im_file_had_record(wkim_slice id)
 {
     const wkim_slice mark = WK_LIT(IM_FILE_RECORDED);
 
     return id.n == IM_FILE_ID_BYTES && memcmp(id.p + id.n - mark.n, mark.p, mark.n) == 0;
+}
+
+/* Avatars have a record from level 10. */
+static inline bool im_is_recorded_avatar(wkim_slice id)
+{
+    return im_is_avatar_id(id) && im_file_had_record(id);
+}
+
+/* An avatar belongs to no channel, so its record has a key that its id alone leads to. */
+static inline struct wk_channel_key im_avatar_key(wkim_slice id)
+{
+    return (struct wk_channel_key){ WKIM_CHANNEL_GROUP, id };
 }
 
 /* ids: those to be read, one after the other. */
@@ -66,6 +94,7 @@ enum im_file_state {
  * upload_until_ms   no upload with its URL can finish later
  * since_ms          when it ended; 0 until the leader has noted that.  While it is being deleted,
  *                   the time of the last attempt that failed
+ * holds             how many profiles or reports hold it (files/file_holds.c); from level 10
  * messages          how many carry it
  * newest_seq        no later message has carried it
  * carried_until_ms  by then all that have carried it have expired; UINT64_MAX: one has no limit
@@ -75,8 +104,9 @@ enum im_file_state {
 #define IM_FILE_FORMAT 1
 #define IM_FILE_FIELDS(X) \
     X(u8, format) X(key, key) X(u8, state) X(varint, bytes) X(str, content_type) \
-    X(varint, created_ms) X(varint, upload_until_ms) X(varint, since_ms) X(varint, messages) \
-    X(varint, newest_seq) X(varint, carried_until_ms) X(varint, last_seq) X(varint, last_version)
+    X(varint, created_ms) X(varint, upload_until_ms) X(varint, since_ms) X(tag1, holds) \
+    X(varint, messages) X(varint, newest_seq) X(varint, carried_until_ms) X(varint, last_seq) \
+    X(varint, last_version)
 IM_REQUEST(im_file, IM_FILE_FIELDS)
 
 /* A slot's files.  `changes` grows with every change of a record, so the queues need no scan
@@ -100,6 +130,12 @@ static inline bool im_file_is_stray(const struct im_file *f)
     X(key, key) X(str, id) X(u8, state) X(varint, bytes) X(str, content_type) \
     X(varint, created_ms) X(varint, upload_until_ms) X(varint, ended_ms) X(varint, seq)
 IM_REQUEST(im_file_add, IM_FILE_ADD_FIELDS)
+
+/* An effect, from level 10.  `place` leads to the slot of the record, as a uid does to its own.
+ * `holder` is the key of a profile, or the id of a report. */
+#define IM_FILE_HOLD_FIELDS(X) X(str, place) X(str, id) X(str, holder) X(flag, begins)
+IM_REQUEST(im_file_hold, IM_FILE_HOLD_FIELDS)
+#define IM_REPORT_FILES_MAX 100 /* A report holds at most so many. */
 
 /* What IM_FILE_GET may answer with WKIM_ENOTFOUND. */
 #define IM_FILE_MISSING_FIELDS(X) X(flag, may_be_stray)

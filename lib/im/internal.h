@@ -258,7 +258,8 @@ struct im_slot {
     struct im_heal *heal;      /* NULL unless a pass is under way (channel/heal.h) */
     struct im_notices {        /* outbox.h */
         struct wk_buf items;   /* (str im_notice)* that are in no row yet */
-        uint64_t now_ms, entry;
+        struct wk_buf holds;   /* (str im_file_hold)*, likewise */
+        uint64_t now_ms, holds_ms, entry;
         bool unsent;           /* the outbox may have rows that are not in memory */
     } notices;
     struct wk_timer outbox_retry; /* looks at the outbox again */

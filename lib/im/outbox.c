@@ -4,7 +4,7 @@
  * A row is cut into parts, each for one target slot.  Parts wait in the queue of their target in
  * the order of the log, and a queue has one call under way.  So every leader, an old one too, sends
  * a part only with or behind all earlier ones, and the target needs nothing but the position of the
- * last one to leave out what it had (conversation/effects.c).
+ * last one to leave out what it had (machine/effects.c).
  *
  * Effects that are only repeated have no row.  Their position is the end of the last applied entry,
  * so a target that has had a later effect leaves them out. */
@@ -244,7 +244,8 @@ struct cutter {
 static int outbox_cut_uid(struct cutter *c, wkim_slice stored_id, wkim_slice uid, bool shared)
 {
     struct wk_cursor effect = wk_cursor(uid);
-    const bool nested = c->e.kind == IM_EFFECT_PUSH || c->e.kind == IM_EFFECT_NOTICES;
+    const bool nested = c->e.kind == IM_EFFECT_PUSH || c->e.kind == IM_EFFECT_NOTICES ||
+                        c->e.kind == IM_EFFECT_HOLDS;
     struct queue *q = outbox_queue_of(c->outbox, nested ? wk_cursor_str(&effect) : uid);
 
     if (!q)
@@ -302,6 +303,7 @@ static int outbox_cut(struct cutter *c, wkim_slice body)
             : c->e.kind == IM_EFFECT_PUSH    ? IM_PUSH_REGISTER
             : c->e.kind == IM_EFFECT_SUSPEND ? IM_CONV_SUSPEND
             : c->e.kind == IM_EFFECT_NOTICES ? IM_SLEEP
+            : c->e.kind == IM_EFFECT_HOLDS   ? IM_FILE_STEPS
                                              : IM_CONV_LEAVE;
     for (uint32_t n = 0; rc == WKIM_OK && wk_cursor_left(&in); n++) {
         const wkim_slice uid = wk_cursor_str(&in);
@@ -714,10 +716,27 @@ void im_notices_add(struct im_slot *is, const struct im_notice *n, uint64_t now_
     wk_buf_fini(&b);
 }
 
+static void outbox_write_holds(struct im_slot *is, struct wk_txn *txn)
+{
+    struct im_notices *all = &is->notices;
+    const struct im_effect_spec e = { .kind = IM_EFFECT_HOLDS, .now_ms = all->holds_ms };
+
+    if (all->holds.oom)
+        wk_txn_fail(txn, WKIM_ENOMEM);
+    if (!all->holds.n)
+        return;
+    im_outbox_put(is, txn, all->entry << 16 | ENTRY_ROW | SECOND_ROW, &e,
+                  wk_buf_slice(&all->holds));
+    wk_buf_fini(&all->holds);
+    all->unsent = true;
+}
+
 void im_notices_write(struct im_slot *is, struct wk_txn *txn, const struct im_command *cmd)
 {
     struct im_notices *all = &is->notices;
 
+    if (!cmd)
+        outbox_write_holds(is, txn);
     if (all->items.oom)
         wk_txn_fail(txn, WKIM_ENOMEM);
     if (!all->items.n)

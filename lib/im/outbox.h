@@ -19,7 +19,8 @@ enum im_effect {
     IM_EFFECT_RENEW = 3,
     IM_EFFECT_PUSH = 4,
     IM_EFFECT_SUSPEND = 5, /* from level 4 */
-    IM_EFFECT_NOTICES = 6  /* from level 5; its "uids" are im_notice */
+    IM_EFFECT_NOTICES = 6, /* from level 5; its "uids" are im_notice */
+    IM_EFFECT_HOLDS = 7    /* from level 10; its "uids" are im_file_hold */
 };
 struct im_effect_spec {
     uint8_t kind;
@@ -58,8 +59,12 @@ bool im_outbox_is_idle(const struct im_slot *is);
 /* Any command can cause notices, also one that uses both of its rows.  So they are gathered, and
  * written as the row of `cmd`, or with NULL as the last row of their log entry. */
 void im_notices_add(struct im_slot *is, const struct im_notice *n, uint64_t now_ms);
+/* The holds of files are gathered too, and get a row of their own at the end of the log entry.
+ * now_ms is 0 if the command has no time. */
+struct im_file_hold;
+void im_holds_add(struct im_slot *is, const struct im_file_hold *hold, uint64_t now_ms);
 void im_notices_write(struct im_slot *is, struct wk_txn *txn, const struct im_command *cmd);
 void im_notices_send(struct im_slot *is); /* on the leader, between rounds */
-struct wk_cursor im_notices_of(wkim_slice part); /* its (str im_notice)* */
+struct wk_cursor im_notices_of(wkim_slice part); /* its (str im_notice)*, or its holds */
 enum wk_call_result im_wakes_handle(struct im_slot *is, struct wk_call *c);
 #endif

@@ -4,7 +4,7 @@
 
 #include "base/fold.h"
 #include "im/file_requests.h"
-#include "im/internal.h"
+#include "im/level.h"
 
 /* Controls, line separators, and the overrides that would reverse the text around a name. */
 static bool profile_is_control(const uint8_t *p, size_t n)
@@ -42,9 +42,9 @@ wkim_slice im_profile_mend_name(struct wk_buf *out, wkim_slice text)
     return profile_line(wk_buf_slice(out), out->oom ? 0 : WKIM_PROFILE_NAME_MAX);
 }
 
-bool im_is_avatar_id(wkim_slice id)
+uint64_t im_profile_holds_ms(const struct im *im, wkim_slice avatar)
 {
-    return im_is_file_id(id) && !memcmp(id.p + IM_FILE_CHANNEL_AT, IM_FILE_AVATARS, IM_FILE_PART);
+    return im_is_recorded_avatar(avatar) && im_level(im) >= WK_LEVEL_10 ? im_wall_ms(im) : 0;
 }
 
 static bool profile_is_url(wkim_slice url)

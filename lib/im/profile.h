@@ -8,6 +8,7 @@
 #define IM_PROFILE_TEXTS (WKIM_PROFILE_NAME | WKIM_PROFILE_AVATAR | WKIM_PROFILE_EXTRA)
 #define IM_PROFILE_FLAGS (WKIM_PROFILE_NAME_LOCKED | WKIM_PROFILE_KNOWN_ONLY)
 #define IM_PROFILE_SIGNED_IN 0x80 /* a flag that keeps the row of a user who has only a JWT */
+#define IM_PROFILE_HOLDS 0x40     /* a flag from level 10: the profile holds its avatar */
 
 /* A row of IM_TABLE_PROFILE.  flags: enum wkim_profile_field; that of a text says that somebody has
  * chosen it, so that no token replaces it.  token_ms: of the last token that filled it. */
@@ -22,9 +23,13 @@ enum im_profile_how {
     IM_PROFILE_REPLACE, /* the whole row; an empty one is deleted */
     IM_PROFILE_CONFIRM  /* level 5: as FILL, but stores token_ms even if the texts stay */
 };
-/* by_room_admin: set from level 6.  Without it, apply refuses a room's admin, as 0.5.0 does. */
-#define IM_PROFILE_CHANGE_FIELDS(X)                                                                \
-    X(key, key) X(str, actor) X(u8, how) X(u8, fields) X(profile, to) X(tagged, by_room_admin)
+/* by_room_admin: set from level 6.  Without it, apply refuses a room's admin, as 0.5.0 does.
+ * holds_ms: from level 10, the time of a change whose avatar the profile is to hold. */
+/* clang-format off */
+#define IM_PROFILE_CHANGE_FIELDS(X) \
+    X(key, key) X(tag1, holds_ms) X(str, actor) X(u8, how) X(u8, fields) X(profile, to) \
+    X(tagged, by_room_admin)
+/* clang-format on */
 IM_REQUEST(im_profile_change, IM_PROFILE_CHANGE_FIELDS)
 
 /* With a reader, the keys of channels precede those of users. */
@@ -39,7 +44,8 @@ static inline bool im_profile_has_text(const struct im_profile *p)
 const char *im_profile_problem(const struct im_profile *p);
 /* The same for an import: earlier releases stored invisible names. */
 const char *im_profile_row_problem(const struct im_profile *p);
-bool im_is_avatar_id(wkim_slice id);
+/* What a proposer sets holds_ms to, if the uploader or the back-end has chosen this avatar. */
+uint64_t im_profile_holds_ms(const struct im *im, wkim_slice avatar);
 /* As much of the text as a name can hold, without controls.  It borrows from *out. */
 wkim_slice im_profile_mend_name(struct wk_buf *out, wkim_slice text);
 bool im_profile_is_text(wkim_slice text); /* fit for `extra` or a report's reason */

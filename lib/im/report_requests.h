@@ -7,12 +7,13 @@
 #define IM_REPORT_ID_BYTES 32 /* hexadecimal digits; the key of its row */
 #define IM_REPORT_PAYLOAD_MAX 65536
 
-/* A row of IM_TABLE_REPORT.  stream_data: from level 5. */
+/* A row of IM_TABLE_REPORT.  stream_data: from level 5.  files: from level 10, the ids that it
+ * holds, one after the other. */
 /* clang-format off */
 #define IM_REPORTED_FIELDS(X) \
     X(key, key) X(uid, reporter) X(str, reason) X(u64, reported_ms) X(u64, message_id) \
-    X(varint, seq) X(varint, version) X(str, from_uid) X(u64, timestamp_ms) X(flag, truncated) \
-    X(str, payload) X(bytes, stream_data)
+    X(varint, seq) X(varint, version) X(str, from_uid) X(u64, timestamp_ms) X(tag1_str, files) \
+    X(flag, truncated) X(str, payload) X(bytes, stream_data)
 /* clang-format on */
 IM_REQUEST(im_reported, IM_REPORTED_FIELDS)
 

@@ -223,7 +223,8 @@ static void node_log_change(void *node, int level, const char *text)
 static void node_meet_data(struct wkim_node *n)
 {
     const uint64_t now_ms = wk_clock_wall_ms(n->clock);
-    const uint64_t first_ms = wk_first_start_note(n->data_dir, now_ms);
+    const uint64_t first_ms = wk_first_start_note(n->data_dir, WK_START_0_10, now_ms);
+    const uint64_t files_ms = wk_first_start_note(n->data_dir, WK_START_0_11, now_ms);
     char quoted[4300];
 
     if (!wkim_config_is_set(n->cfg, "rootDir") && !wkim_config_is_set(n->cfg, "dataDir"))
@@ -235,6 +236,10 @@ static void node_meet_data(struct wkim_node *n)
         wk_changes_report(n->cfg, node_log_change, n);
     if (first_ms && wk_changes_default_is_new(n->cfg, "retention.forgetAfter"))
         n->forget_from_ms = first_ms + node_number(n->cfg, "retention.forgetAfter");
+    if (files_ms == now_ms)
+        wk_changes_report_files(n->cfg, node_log_change, n);
+    if (files_ms && !wkim_config_is_set(n->cfg, "files.deleteAfter"))
+        n->files_from_ms = files_ms + node_number(n->cfg, "files.deleteAfter");
 }
 
 static int node_open_storage(struct wkim_node *n, const struct wk_start_watch *watch,

@@ -307,6 +307,7 @@ struct wkim_node {
     char *data_dir;
     uint64_t first_start_ms; /* on data of an earlier release; 0: the data began under this one */
     uint64_t forget_from_ms; /* nothing is forgotten before this Unix time; retention.c */
+    uint64_t files_from_ms;  /* no file is deleted for its age before this one */
     struct im_secret manager_token, webhook_secret; /* live.c */
     _Atomic uint8_t *unfilled;                      /* unfilled.c: for each key of config.def */
     struct wk_factors *factors;                     /* likewise: limits.userBudgets */
@@ -323,6 +324,7 @@ struct wkim_node {
     struct wk_file_owner *file_owner; /* likewise, and unless there is a folder or bucket */
     struct wk_file_dir *file_dir;  /* likewise, in a simulation, and without files.dir */
     struct wk_file_check *_Atomic file_check; /* NULL until a node with file_dir has started */
+    struct wk_bucket_check *_Atomic bucket_check; /* NULL without a bucket */
     struct wk_audit audit;
     struct wk_scrubs scrubs;       /* under api_lock */
     struct wk_store *store;

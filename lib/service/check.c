@@ -180,17 +180,23 @@ static void check_token_upgrade(const wkim_config *cfg, struct wk_problems *p)
 
 /* Without the data, nothing shows how old the configuration is, so it gets the notes too.  They
  * stay for a while after the upgrade, for an operator who restarts first and asks afterwards. */
-static void check_upgrade(const wkim_config *cfg, const char *path, struct wk_problems *p)
+static bool check_has_settled(const wkim_config *cfg, enum wk_start_of release)
 {
     uint64_t first_ms;
-    const bool has_settled = wk_first_start_read(wkim_config_get(cfg, "dataDir"), &first_ms) &&
-                             first_ms + UPGRADE_NOTES_MS < wk_wall_ms();
 
+    return wk_first_start_read(wkim_config_get(cfg, "dataDir"), release, &first_ms) &&
+           first_ms + UPGRADE_NOTES_MS < wk_wall_ms();
+}
+
+static void check_upgrade(const wkim_config *cfg, const char *path, struct wk_problems *p)
+{
     check_token_upgrade(cfg, p);
     if (check_is_from_init(path))
         return;
-    if (!has_settled)
+    if (!check_has_settled(cfg, WK_START_0_10))
         wk_changes_report(cfg, check_note, p);
+    if (!check_has_settled(cfg, WK_START_0_11))
+        wk_changes_report_files(cfg, check_note, p);
     wk_changes_report_old_values(cfg, check_note, p);
 }
 

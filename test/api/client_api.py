@@ -10,8 +10,8 @@ from access import SEARCH, text
 from test_jwt import SECRET, sign
 from updates import ROOM, User, b64, edit
 
-# Nothing listens there.  A node contacts its bucket, so this must not be another host.
-FILES = {"s3": {"publicUrl": "https://127.0.0.1:1", "bucket": "chat", "accessKey": "key", "secretKey": "secret"}}
+# Nothing listens there.  A node contacts its bucket, so this must not be another host, and an erasure must not delete there.
+FILES = {"s3": {"publicUrl": "https://127.0.0.1:1", "bucket": "chat", "accessKey": "key", "secretKey": "secret"}, "deleteAfter": 0}
 OPTIONS = {"managerToken": "manager", "tokenAuthOn": True, "search": {"on": True}, "cluster": {"slotCount": 4}, "files": FILES,
            "message": {"revokeWindow": "1h"}, "clientApi": {"requestsPerSecond": 0, "streams": True}}
 ROUTES = [(method, path) for side, method, path in srv.routes() if side == "CLIENT"]

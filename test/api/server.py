@@ -41,7 +41,7 @@ RECORDED = {"compat": ["wukongim2"], "customerService": {"visitorsOn": True}, "e
 REPORT = re.compile(r"invariant broken|ERROR: \w+Sanitizer|WARNING: ThreadSanitizer|: runtime error: ")
 LISTENERS = ("tcp", "http", "ws", "wss", "manager", "cluster")
 BACKGROUND_WORK = ("balancing", "retention", "healing", "health",     # what Server.hold can hold (lib/base/hold.h)
-                   "erasure", "deletion", "ownership", "folder", "file_check", "scrub", "reminders")
+                   "erasure", "deletion", "ownership", "folder", "file_check", "bucket_check", "scrub", "reminders")
 given = []      # ports of this process, oldest first: who asked may not listen yet
 # Some tests open more sockets than the 1024 that a login shell allows at first.
 SOFT_FILES, HARD_FILES = resource.getrlimit(resource.RLIMIT_NOFILE)

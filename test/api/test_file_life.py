@@ -170,6 +170,36 @@ class Life(srv.Running, unittest.TestCase):
         self.assertEqual(self.get(unknown)["state"], "unrecorded")
         self.assertEqual([self.ann.call(path, {"file_id": kept})[0] for path in ("/file/get", "/file/delete")], [404, 404])
 
+    def set_avatar(self, avatar: str, **whose: Any) -> None:
+        self.assertEqual(self.server.post("/profile/set", {**whose, "avatar": avatar})[0], 200)
+
+    def await_state(self, file: str, state: str) -> None:
+        srv.eventually(lambda: self.assertEqual(self.get(file)["state"], state))
+
+    def report(self, message: str, uid: str = "bob") -> None:
+        User(self.server, uid).ok("/message/report", message_id=message, reason="spam")
+
+    def dismiss(self, count: int = 100) -> None:
+        ids = [item["id"] for item in self.server.call("GET", "/manager/v1/reports", port="manager")[1]["items"]][:count]
+        self.assertEqual(self.server.call("POST", "/manager/v1/reports/dismiss", {"ids": ids}, port="manager")[0], 200)
+
+    def check_evidence(self) -> None:
+        self.start(deleteAfter="1s")
+        recalled, erased, hidden, witness, quoted = (self.upload() for _ in range(5))
+        first, second = self.send(recalled), self.send(erased, file_ids=[hidden])
+        for message in first, second, self.send(quoted, uid="bob"):
+            self.report(message)
+        for message in first, self.send(witness):
+            self.backend.ok("/message/revoke", message_id=message)
+        self.await_kept({recalled, erased, hidden, quoted})
+        erase(self.server, "ann")
+        self.assertEqual(self.kept(), {recalled, erased, hidden})
+        self.assertEqual((self.link(erased), fetch(self.get(erased)["url"]).body), (ENDED, b"ab"))
+        self.dismiss(2)   # The newest message is first.
+        self.await_kept({recalled})
+        self.dismiss()
+        self.await_kept(set())
+
     def command(self, *words: object) -> str:
         done = subprocess.run([srv.PROGRAM, *map(str, words), "--config", self.server.config], capture_output=True, text=True, check=False)
         self.assertIn(done.returncode, (0, 1), done)
@@ -206,6 +236,33 @@ class Life(srv.Running, unittest.TestCase):
 
 
 class InFolder(Life):
+    def test_a_report_keeps_its_files_until_it_is_dismissed(self) -> None:
+        self.check_evidence()
+
+    def test_an_avatar_ends_with_its_last_profile(self) -> None:
+        self.start({"clientApi": {"selfService": True}}, deleteAfter="1h")
+        shared, other = (self.upload(avatar=True, channel_id="") for _ in range(2))
+        self.ann.ok("/profile/set", avatar=shared)
+        self.bob.ok("/profile/set", avatar=shared)   # He has not uploaded it, so he does not hold it.
+        self.set_avatar(shared, **ROOM)
+        self.ann.ok("/profile/set", avatar=other)
+        self.await_state(other, "carried")
+        self.await_state(shared, "carried")
+        self.backend.ok("/channel/delete", purge=1)
+        self.await_state(shared, "ended")
+        self.assertEqual(self.bob.refusal("/file/links", file_ids=[shared]), ENDED)
+        self.assertEqual([link["file_id"] for link in self.bob.ok("/file/links", file_ids=[shared, other])["links"]], [other])
+        self.ann.ok("/profile/set", avatar=shared)
+        self.await_state(shared, "carried")
+        self.await_state(other, "ended")
+        (self.dir / "files" / shared).unlink()
+        self.command("verify")
+        srv.eventually(lambda: self.assertIn(shared, troubles(self.server).get("attachments_lost", "")))
+        older = other[:-6] + "0" * 6   # An id from below level 10 has no mark.
+        shutil.copy(self.dir / "files" / other, self.dir / "files" / older)
+        self.assertEqual([self.server.post("/file/delete", {"file_id": file})[0] for file in (shared, older)], [200, 200])
+        self.await_kept({other})
+
     def test_held_deletion_runs_when_it_is_released(self) -> None:
         self.start()
         file = self.upload()
@@ -365,15 +422,25 @@ class InFolder(Life):
         self.backend.ok("/message/revoke", message_id=self.send(recalled))
         self.send(recalled, declared, uid="bob")
         self.send(recalled)
+        avatar, evidence = self.upload(avatar=True, channel_id=""), self.upload()
+        self.set_avatar(avatar, uid="bob")
+        self.report(reported := self.send(file_ids=[evidence]))
+        self.backend.ok("/message/revoke", message_id=reported)
+        self.await_state(avatar, "carried")
         self.server.stop()
         old = self.server
-        self.server = self.serve({"files": {**self.place(), "deleteAfter": "1s", "publicUrl": "http://127.0.0.1:1"}, "cluster": {"slotCount": 3}}, start=False)
+        self.server = self.serve({"files": {**self.place(), "deleteAfter": "1s", "publicUrl": "http://127.0.0.1:1"}, "cluster": {"slotCount": 3},
+                                  "managerToken": "manager"}, start=False, token="manager")
         for words, node in (["export", "--out"], old), (["import"], self.server):
             done = subprocess.run([srv.PROGRAM, *words, self.dir / "bundle", "--config", node.config], capture_output=True, text=True, check=False)
             self.assertEqual(done.returncode, 0, done)
         self.server.start()
         self.assertEqual(self.server.post("/cluster/proceed", {"confirm": "take_attachments"})[0], 200)   # The folder has the old mark.
         self.backend = User(self.server, "ann")
+        self.await_state(avatar, "carried")
+        self.await_kept({shared, declared, loose, avatar, evidence})
+        self.set_avatar("", uid="bob")
+        self.dismiss()
         self.await_kept({shared, declared, loose})
         self.assertEqual([self.get(file)["state"] for file in (shared, declared, loose)], ["carried", "declared", "uploaded"])
         self.backend.ok("/message/revoke", message_id=first)
@@ -422,8 +489,34 @@ class InBucket(WithBucket):
     def test_files_that_are_newer_than_a_backup_are_hidden_and_deletable(self) -> None:
         self.assertEqual(self.check_newer_files("--skip-seq", 0)[1], 1)
 
-    def test_without_the_key_an_erasure_deletes_nothing(self) -> None:
+    def test_a_report_keeps_its_files_until_it_is_dismissed(self) -> None:
+        self.check_evidence()
+
+    def test_an_erasure_deletes_by_default_and_one_that_is_refused_blocks_no_other(self) -> None:
+        self.start(deleteAfter=None)
+        stuck = self.bucket.refuses = self.upload()
+        self.bob.store(b"b")
+        self.server.call("POST", "/manager/v1/user/erase", {"uid": "ann"}, port="manager")
+        srv.eventually(lambda: self.assertIn("403 AccessDenied", troubles(self.server).get("attachments_backlog", "")))
+        erase(self.server, "bob")
+        self.assertEqual((self.kept(), "attachments_backlog" in troubles(self.server)), ({stuck}, True))
+
+    def test_a_verification_finds_what_the_bucket_has_lost(self) -> None:
         self.start()
+        returns, gone, loose = (self.upload() for _ in range(3))
+        self.send(returns, gone, self.upload())
+        data = [self.bucket.objects.pop(file) for file in (returns, gone, loose)]
+        self.command("verify")
+        srv.eventually(lambda: self.assertIn("(2)", troubles(self.server).get("attachments_lost", "")))
+        self.server.stop()
+        self.bucket.objects[returns] = data[0]
+        self.server.start()
+        srv.eventually(lambda: self.assertRegex(troubles(self.server).get("attachments_lost", ""), rf"\(1\).*{gone}"))
+        self.server.post("/file/delete", {"file_id": gone})
+        srv.wait_for(lambda: not troubles(self.server))
+
+    def test_an_erasure_deletes_nothing_if_files_stay_for_good(self) -> None:
+        self.start(deleteAfter=0)
         file, other = self.upload(), self.bob.store(b"b")
         erase(self.server, "ann")
         self.server.post("/file/delete", {"file_id": other})

@@ -121,7 +121,7 @@ class Scene:
         moderator = Endpoint(lambda *_: (200, {}, b'{"allow":true}') if self.moderating else (502, {}, b""))
         stack.callback(moderator.close)
         # As a bucket it refuses every request. The answer to a deletion does not wait for the bucket.
-        keys = {**KEYS, "webhook.before_send.http_addr": moderator.url, "files.s3.publicUrl": moderator.url}
+        keys = {**KEYS, "webhook.before_send.http_addr": moderator.url, "files.s3.publicUrl": moderator.url, "files.deleteAfter": "0"}
         with PORTS:
             self.cluster = stack.enter_context(contextlib.closing(three.Cluster(nested(keys))))
         self.servers = self.cluster.nodes[:3 if remote else 2]

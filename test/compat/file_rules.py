@@ -10,7 +10,7 @@ class File:
     uploader: str
     data: bytes
     kind: str
-    recorded: bool     # False for an avatar, and for one that a restore has forgotten
+    recorded: bool     # False for an avatar from below level 10, and for one that a restore has forgotten
     declared: bool = False
     encrypted: bool = False   # Its uploader never writes the id in the clear.
     shared: bool = False      # Several messages have carried it.

@@ -102,6 +102,7 @@ static void put_other_rows(struct replica *r)
     im_lane_chunk_encode(&b, &lane);
     wk_row_put(r->txn, 0, IM_TABLE_CHUNK, key, wk_buf_slice(&b));
     wk_row_put(r->txn, 0, IM_TABLE_HANDED, key, WK_LIT("\1\034lastlasthighhigh\2\2idsequence"));
+    wk_row_put(r->txn, 0, IM_TABLE_FILE_HOLD, key, WK_LIT("\1\1"));
     wk_row_put(r->txn, 0, IM_TABLE_REHEARSAL, key, WK_LIT("\1"));
     wk_row_put(r->txn, 0, IM_TABLE_PUSH_OWNER, key, WK_LIT("\3uidthe time"));
     assert_int_equal(wk_txn_commit(r->txn, NULL), WKIM_OK);

@@ -240,6 +240,7 @@ static void tokens_and_attachments()
     Options o{.data_dir = "files"};
     o.config = {{"tokenAuthOn", "true"},
                 {"files.s3.publicUrl", "https://127.0.0.1:1"},
+                {"files.deleteAfter", "0"},
                 {"files.s3.bucket", "chat"},
                 {"files.s3.accessKey", "a"},
                 {"files.s3.secretKey", "s"}};

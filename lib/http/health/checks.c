@@ -488,7 +488,8 @@ static void checks_lost_files(const wkim_node *n, long long id, json_t *list)
     const struct wk_file_losses lost = wk_file_check_losses(n);
 
     if (lost.files)
-        wk_problem_add(list, WK_PROBLEM_ATTACHMENTS_LOST, id, (long long)lost.files,
+        wk_problem_add(list, n->file_dir ? WK_PROBLEM_ATTACHMENTS_LOST : WK_PROBLEM_OBJECTS_LOST,
+                       id, (long long)lost.files,
                        "node %lld knows of attachments (%lld) that are missing or damaged, "
                        "such as %s",
                        id, (long long)lost.files, lost.example);

@@ -27,7 +27,7 @@
 
 /* ---- whether a pass is due ------------------------------------------------------------------- */
 
-/* A slot stores the highest position of each source of effects (conversation/effects.c).  These
+/* A slot stores the highest position of each source of effects (machine/effects.c).  These
  * sources are no slots and send no effects, so each is a stored number that only grows.  Releases
  * have stored them in this way.  Only heal_get_mark and heal_encode_raise know it, and a new number
  * belongs in a table of its own. */

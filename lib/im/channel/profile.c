@@ -3,6 +3,8 @@
 #include "im/profile.h"
 
 #include "im/channel/channel.h"
+#include "im/file_requests.h"
+#include "im/outbox.h"
 #include "store/uncommitted.h"
 
 static int profile_write(struct im_slot *is, struct wk_txn *txn, const struct wk_channel_key *of,
@@ -27,6 +29,26 @@ static int profile_write(struct im_slot *is, struct wk_txn *txn, const struct wk
     return rc == WKIM_OK ? merged : rc;
 }
 
+/* `p` is what the change has made of `old`. */
+static void profile_move_hold(struct im_slot *is, wkim_slice key, const struct im_profile *old,
+                              struct im_profile *p, uint64_t holds_ms)
+{
+    const bool held = old->flags & IM_PROFILE_HOLDS, stays = wk_slice_eq(old->avatar, p->avatar);
+    const bool holds = (held && stays) || (holds_ms && im_is_recorded_avatar(p->avatar));
+    struct im_file_hold hold = { .holder = key };
+
+    p->flags = (uint8_t)((p->flags & ~IM_PROFILE_HOLDS) | (holds ? IM_PROFILE_HOLDS : 0));
+    if (held && !stays) {
+        hold.place = hold.id = old->avatar;
+        im_holds_add(is, &hold, holds_ms);
+    }
+    if (holds && !(held && stays)) {
+        hold.place = hold.id = p->avatar;
+        hold.begins = true;
+        im_holds_add(is, &hold, holds_ms);
+    }
+}
+
 int im_profile_put(struct im_slot *is, struct wk_txn *txn, const struct im_profile_change *change)
 {
     struct wk_buf key = WK_BUF_INIT, row = WK_BUF_INIT;
@@ -39,8 +61,12 @@ int im_profile_put(struct im_slot *is, struct wk_txn *txn, const struct im_profi
         rc = wk_uncommitted_row_get(txn, wk_slot_id(is->slot), IM_TABLE_PROFILE, wk_buf_slice(&key),
                                     &row);
     rc = im_profile_of_row(&p, rc, &row);
+    const struct im_profile old = p;
+
     if (rc == WKIM_OK)
         rc = im_profile_merge(&p, change);
+    if (rc > 0)
+        profile_move_hold(is, wk_buf_slice(&key), &old, &p, change->holds_ms);
     if (rc > 0)
         rc = profile_write(is, txn, &change->key, wk_buf_slice(&key), &p, rc);
     wk_buf_fini(&key);

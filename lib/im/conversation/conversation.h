@@ -33,8 +33,6 @@ int im_conv_index_apply(struct im_slot *is, struct wk_txn *txn, const struct im_
 int im_conv_notices_apply(struct im_slot *is, struct wk_txn *txn, wkim_slice part);
 /* withheld.c */
 int im_conv_withheld_apply(struct im_slot *is, struct wk_txn *txn, const struct im_command *cmd);
-/* effects.c */
-int im_effects_apply(struct im_slot *is, struct wk_txn *txn, const struct im_command *cmd);
 /* left.c */
 /* A conversation of uid went away: lists of changes tell it. */
 int im_left_note(struct im_slot *is, struct wk_txn *txn, wkim_slice uid,

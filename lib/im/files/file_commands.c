@@ -11,10 +11,12 @@ static bool commands_add_is_valid(const struct im_file_add *add)
     if (!im_is_file_id(add->id))
         return false;
     const bool deletes_stray = !add->key.id.n && add->state == IM_FILE_DELETING && !add->seq;
+    const bool is_avatar = im_is_avatar_id(add->id) && wk_slice_eq(add->key.id, add->id);
+    const bool is_in_channel = memcmp(add->id.p + IM_FILE_CHANNEL_AT, channel, IM_FILE_PART) == 0;
 
-    return (deletes_stray || memcmp(add->id.p + IM_FILE_CHANNEL_AT, channel, IM_FILE_PART) == 0) &&
-           add->state <= IM_FILE_ERASED && add->content_type.n <= IM_FILE_TYPE_BYTES_MAX &&
-           add->created_ms <= TIME_MAX && add->ended_ms <= TIME_MAX;
+    return (deletes_stray || is_avatar || is_in_channel) && add->state <= IM_FILE_ERASED &&
+           add->content_type.n <= IM_FILE_TYPE_BYTES_MAX && add->created_ms <= TIME_MAX &&
+           add->ended_ms <= TIME_MAX;
 }
 
 static struct im_file commands_new_record(const struct im_file_add *add)
@@ -29,9 +31,10 @@ static struct im_file commands_new_record(const struct im_file_add *add)
 
     if (add->state == IM_FILE_ENDED)
         f.since_ms = add->ended_ms;
-    /* It is carried once a message of the bundle has been found here.  Without one it has ended. */
+    /* It is carried once a message of the bundle has been found here.  Without one it has ended.
+     * An avatar waits for its profile, which may come much later. */
     if (add->state == IM_FILE_CARRIED)
-        f.state = IM_FILE_ENDED;
+        f.state = im_is_avatar_id(add->id) ? IM_FILE_UPLOADED : IM_FILE_ENDED;
     /* The file has had a message, although no number is known, so a quote must not bring it back.
      */
     if (f.state == IM_FILE_ENDED)
@@ -55,6 +58,8 @@ int im_file_add_apply(struct im_slot *is, struct wk_txn *txn, const struct im_co
         const struct im_file f = commands_new_record(&add);
 
         rc = im_file_save(is, txn, add.id, is_stray ? &before : NULL, &f);
+        if (rc == WKIM_OK)
+            rc = im_file_follow_holds(is, txn, add.id);
     }
     wk_buf_fini(&row);
     if (rc == WKIM_ENOTFOUND)

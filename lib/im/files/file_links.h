@@ -29,6 +29,11 @@ bool im_file_is_named(wkim_slice id, const struct wk_record *r);
 /* What the leader sets the time_in_doubt of a send or an edit to. */
 bool im_files_doubt_time(const struct im *im, wkim_slice payload, wkim_slice file_ids);
 
+/* Appends the ids, one after the other, that a report of this message holds.  Those are the files
+ * that it carries, as far as the message itself tells, and not those that it only quotes. */
+void im_files_of_report(struct wk_buf *ids, const struct wk_channel_key *key,
+                        const struct wk_record *message);
+
 /* One file in a row of IM_TABLE_MESSAGE_FILES. */
 struct im_message_file {
     uint8_t kind;
@@ -59,4 +64,8 @@ int im_files_forget(struct im_slot *is, struct wk_txn *txn, const struct wk_chan
 /* Makes a stored message carry the file, unless it is gone or lacks the id. */
 int im_file_link(struct im_slot *is, struct wk_txn *txn, const struct wk_channel_key *key,
                  wkim_slice id, uint64_t seq);
+/* Applies the part of an effect that begins or ends holds (file_holds.c). */
+int im_file_holds_apply(struct im_slot *is, struct wk_txn *txn, wkim_slice part);
+/* Brings the file's record, if it has one, into line with its holds. */
+int im_file_follow_holds(struct im_slot *is, struct wk_txn *txn, wkim_slice id);
 #endif

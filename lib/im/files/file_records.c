@@ -136,6 +136,11 @@ struct im_file_entry im_file_entry_of(wkim_slice id, const struct im_file *f)
     } else if (f->state == IM_FILE_DELETING || f->state == IM_FILE_DELETED) {
         e.queue = IM_FILE_QUEUE_DELETIONS;
     }
+    /* Evidence stays, but an avatar goes with its uploader whichever profile has it. */
+    const bool awaits_deletion = e.queue == IM_FILE_QUEUE_ENDED || e.queue == IM_FILE_QUEUE_ERASED;
+
+    if (awaits_deletion && f->holds && !im_is_avatar_id(id))
+        e.queue = 0;
     if (f->state == IM_FILE_DELETED && e.time_ms < f->upload_until_ms)
         e.time_ms = f->upload_until_ms;
     return e;
@@ -250,7 +255,7 @@ static int records_count(struct im_slot *is, struct wk_txn *txn, const struct im
 
 enum { NO_RECORD, STRAY = IM_FILE_ERASED + 1 };
 #define TO(state) (1U << IM_FILE_##state)
-/* An import brings a record in any state, but only a message makes it CARRIED. */
+/* An import brings a record in any state, but only a message or a profile makes it CARRIED. */
 #define TO_IMPORTED (TO(UPLOADED) | TO(DECLARED) | TO(ENDED) | TO_REMOVED | TO(DELETED))
 #define TO_REMOVED (TO(DELETING) | TO(ERASED)) /* by its id, or with its uploader */
 
@@ -261,7 +266,7 @@ static const unsigned moves[] = {
     [IM_FILE_UPLOADED] = TO(CARRIED) | TO_REMOVED,
     [IM_FILE_DECLARED] = TO(CARRIED) | TO(ENDED) | TO_REMOVED,
     [IM_FILE_CARRIED] = TO(ENDED) | TO_REMOVED,
-    [IM_FILE_ENDED] = TO(CARRIED) | TO_REMOVED, /* back only for a message from before its end */
+    [IM_FILE_ENDED] = TO(CARRIED) | TO_REMOVED, /* back for an earlier message, or a profile */
     [IM_FILE_ERASED] = TO(DELETING),
     [IM_FILE_DELETING] = TO(DELETED) | 1U << NO_RECORD,
     [IM_FILE_DELETED] = 1U << NO_RECORD,

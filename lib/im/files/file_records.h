@@ -8,6 +8,8 @@
  *                                              It has a row for WKIM_FILE_ANY and one for each kind
  *   FILE_QUEUE     u8 queue, u64 time, id      u8 format.  A row for a message that will expire
  *                                              has its u64 seq after the id
+ *   FILE_HOLD      id, digest of the holder    im_file_holds, which is 1.  The row of the id alone
+ *                                              has the sum (file_holds.c)
  *   FILE_TOTALS    (empty)                     im_file_totals
  *
  * Whatever depends on a clock or on the configuration waits in a queue.  The leader finds what is
@@ -30,6 +32,9 @@
 /* expires_ms is 0 for a message without a time limit. */
 #define IM_FILE_CARRIER_FIELDS(X) X(u8, format) X(varint, expires_ms)
 IM_REQUEST(im_file_carrier, IM_FILE_CARRIER_FIELDS)
+
+#define IM_FILE_HOLDS_FIELDS(X) X(u8, format) X(varint, holds)
+IM_REQUEST(im_file_holds, IM_FILE_HOLDS_FIELDS)
 
 /* Stored. */
 enum im_file_queue {

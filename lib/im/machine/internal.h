@@ -15,4 +15,6 @@ uint64_t im_call_subject(uint16_t op, wkim_slice in);
 /* WKIM_ECORRUPT if the command's channel is damaged.  Once in the log, such a command would hold up
  * all later ones of the slot.  It reads nothing until the store has met damage. */
 int im_command_check_channel(struct im_slot *is, uint16_t op, wkim_slice in);
+/* effects.c */
+int im_effects_apply(struct im_slot *is, struct wk_txn *txn, const struct im_command *cmd);
 #endif

@@ -107,6 +107,7 @@ static void machine_state_fini(struct im_slot *is)
     wk_buf_fini(&is->announcements);
     wk_buf_fini(&is->departures);
     wk_buf_fini(&is->notices.items);
+    wk_buf_fini(&is->notices.holds);
     wk_free(is->fresh);
 }
 
@@ -581,6 +582,7 @@ static void machine_undo(void *user, struct wk_slot *slot)
     wk_buf_fini(&is->announcements);
     wk_buf_fini(&is->departures);
     wk_buf_fini(&is->notices.items);
+    wk_buf_fini(&is->notices.holds);
     im_kept_undo(is);
     machine_forget_rows(is);
     is->restored.loaded = false;

@@ -299,6 +299,8 @@ static void form_file(enum im_table table, struct wk_cursor *c)
         FORM_ONE(im_file, c);
     else if (table == IM_TABLE_FILE_CARRIER)
         FORM_ONE(im_file_carrier, c);
+    else if (table == IM_TABLE_FILE_HOLD)
+        FORM_ONE(im_file_holds, c);
     else if (table == IM_TABLE_FILE_TOTALS)
         FORM_ONE(im_file_totals, c);
     else if (table == IM_TABLE_FILE_QUEUE)
@@ -353,6 +355,7 @@ static void form_read(enum im_table table, wkim_slice key, struct wk_cursor *c)
     case IM_TABLE_RECORD_VERSION: form_record(c); break;
     case IM_TABLE_FILE:
     case IM_TABLE_FILE_CARRIER:
+    case IM_TABLE_FILE_HOLD:
     case IM_TABLE_MESSAGE_FILES:
     case IM_TABLE_FILE_TOTALS:
     case IM_TABLE_FILE_QUEUE: form_file(table, c); break;

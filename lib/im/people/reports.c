@@ -8,6 +8,8 @@
 #include "im/access_requests.h"
 #include "im/conversation/conversation.h"
 #include "im/erasure_row.h"
+#include "im/file_requests.h"
+#include "im/outbox.h"
 #include "im/report_requests.h"
 #include "store/uncommitted.h"
 
@@ -86,6 +88,17 @@ static int reports_queue(struct im_slot *is, struct wk_txn *txn, const struct im
     return rc;
 }
 
+static void reports_hold_files(struct im_slot *is, wkim_slice id, const struct im_reported *r,
+                               bool begins)
+{
+    struct im_file_hold hold = { .place = im_key_id(&r->key).base, .holder = id, .begins = begins };
+
+    for (size_t at = 0; at + IM_FILE_ID_BYTES <= r->files.n; at += IM_FILE_ID_BYTES) {
+        hold.id = wk_slice(r->files.p + at, IM_FILE_ID_BYTES);
+        im_holds_add(is, &hold, r->reported_ms);
+    }
+}
+
 enum wk_call_result im_report_put_handle(struct im_slot *is, struct wk_call *c)
 {
     if (wk_blob_slice(c->in).n && !im_pending_wanted(is->im, IM_PENDING_REPORT))
@@ -117,6 +130,7 @@ int im_report_put_apply(struct im_slot *is, struct wk_txn *txn, const struct im_
     if (rc != WKIM_ENOTFOUND)
         return rc;
     wk_row_put(txn, slot, IM_TABLE_REPORT, wk_str(id), put.row);
+    reports_hold_files(is, wk_str(id), &r, true);
     return put.notify ? reports_queue(is, txn, cmd, wk_str(id), &r) : WKIM_OK;
 }
 
@@ -127,18 +141,32 @@ bool im_report_put_applied(struct im_slot *is, const struct im_command *cmd)
     return true;
 }
 
+static int reports_drop(struct im_slot *is, struct wk_txn *txn, wkim_slice id)
+{
+    struct wk_buf row = WK_BUF_INIT;
+    struct im_reported r;
+    const int rc = wk_uncommitted_row_get(txn, wk_slot_id(is->slot), IM_TABLE_REPORT, id, &row);
+
+    if (rc == WKIM_OK && im_reported_decode(&r, wk_buf_slice(&row)) == WKIM_OK)
+        reports_hold_files(is, id, &r, false);
+    wk_row_delete(txn, wk_slot_id(is->slot), IM_TABLE_REPORT, id);
+    wk_buf_fini(&row);
+    return rc == WKIM_ENOTFOUND ? WKIM_OK : rc;
+}
+
 int im_reports_drop_apply(struct im_slot *is, struct wk_txn *txn, const struct im_command *cmd)
 {
     struct im_reports_drop r;
-    const int rc = im_reports_drop_decode(&r, cmd->in);
+    const int decoded = im_reports_drop_decode(&r, cmd->in);
+    int rc = WKIM_OK;
 
-    for (uint64_t i = 0; i < r.ids.n; i++) {
+    for (uint64_t i = 0; rc == WKIM_OK && i < r.ids.n; i++) {
         const wkim_slice id = wk_cursor_str(&r.ids.items);
 
         if (id.n == IM_REPORT_ID_BYTES)
-            wk_row_delete(txn, wk_slot_id(is->slot), IM_TABLE_REPORT, id);
+            rc = reports_drop(is, txn, id);
     }
-    return rc;
+    return rc == WKIM_OK ? decoded : rc;
 }
 
 struct page {

@@ -48,6 +48,7 @@ void im_claims_fill_profile(struct im_slot *is, wkim_slice uid, const struct im_
     claims_read(&change, &text, claims, &now);
     if (change.fields) {
         change.how = IM_PROFILE_CONFIRM;
+        change.holds_ms = im_profile_holds_ms(is->im, change.to.avatar);
         change.to.token_ms = grant->issued_ms ? grant->issued_ms : grant->expires_ms;
     } else if (is->im->opt.all_users && !row.n) {
         change.fields = change.to.flags = IM_PROFILE_SIGNED_IN;

@@ -429,7 +429,8 @@ static int export_profile(void *arg, const struct wk_browse_row *at)
         return WKIM_ECORRUPT;
     const struct wk_item item = { .kind = WK_ITEM_PROFILE, .channel_type = key.type,
                                   .channel_id = key.id, .name = p.name, .avatar = p.avatar,
-                                  .extra = p.extra, .flags = p.flags, .updated_ms = p.token_ms };
+                                  .extra = p.extra, .updated_ms = p.token_ms,
+                                  .flags = p.flags & (uint8_t)~IM_PROFILE_HOLDS };
     return export_put(arg, &item);
 }
 
@@ -439,13 +440,23 @@ static int export_reported(void *arg, const struct wk_browse_row *at)
 
     if (im_reported_decode(&r, at->u.record) != WKIM_OK)
         return WKIM_ECORRUPT;
+    struct wk_buf files = WK_BUF_INIT;
+
+    for (size_t i = 0; i + IM_FILE_ID_BYTES <= r.files.n; i += IM_FILE_ID_BYTES) {
+        wk_buf_lit(&files, i ? " " : "");
+        wk_buf_bytes(&files, r.files.p + i, IM_FILE_ID_BYTES);
+    }
     const struct wk_item item = { .kind = WK_ITEM_REPORT, .channel_type = r.key.type,
                                   .channel_id = r.key.id, .uid = r.reporter, .reason = r.reason,
                                   .created_ms = r.reported_ms, .message_id = (int64_t)r.message_id,
                                   .seq = r.seq, .version = r.version, .from_uid = r.from_uid,
                                   .timestamp_ms = r.timestamp_ms, .truncated = r.truncated,
-                                  .payload = r.payload, .stream_data = r.stream_data };
-    return export_put(arg, &item);
+                                  .payload = r.payload, .stream_data = r.stream_data,
+                                  .file_ids = wk_buf_slice(&files) };
+    const int rc = files.oom ? WKIM_ENOMEM : export_put(arg, &item);
+
+    wk_buf_fini(&files);
+    return rc;
 }
 
 static int export_record(void *arg, const struct wk_browse_row *at)

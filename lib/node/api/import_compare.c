@@ -234,7 +234,7 @@ static int compare_profile(struct place *p, const struct wk_item *item)
     struct im_profile now;
     const int rc = im_profile_get(p->store, p->slot, &p->key, &p->bytes, &now);
 
-    p->same = now.flags == item->flags && wk_slice_eq(now.name, item->name) &&
+    p->same = (now.flags & ~IM_PROFILE_HOLDS) == item->flags && wk_slice_eq(now.name, item->name) &&
               wk_slice_eq(now.avatar, item->avatar) && wk_slice_eq(now.extra, item->extra);
     return rc == WKIM_OK && !p->bytes.n ? WKIM_ENOTFOUND : rc;
 }

@@ -8,6 +8,7 @@
 #include "im/flag_requests.h"
 #include "im/answer.h"
 #include "im/erasure/erasure.h"
+#include "im/files/file_links.h"
 #include "im/profile.h"
 #include "im/push_requests.h"
 #include "im/report_requests.h"
@@ -575,6 +576,7 @@ static int import_profile(struct importing *i, const struct wk_item *item)
 {
     const struct im_profile_change change = {
         .key = { item->channel_type, item->channel_id }, .how = IM_PROFILE_REPLACE,
+        .holds_ms = i->node ? im_profile_holds_ms(i->node->im, item->avatar) : 0,
         .to = { .flags = item->flags, .token_ms = item->updated_ms, .name = item->name,
                 .avatar = item->avatar, .extra = item->extra }
     };
@@ -588,7 +590,15 @@ static int import_profile(struct importing *i, const struct wk_item *item)
 
 static int import_reported(struct importing *i, const struct wk_item *item)
 {
+    const struct wk_record message = { .from_uid = item->from_uid, .payload = item->payload,
+                                       .file_ids = item->file_ids };
+    struct wk_buf files = WK_BUF_INIT;
+
+    if (i->node && wkim_node_level(i->node) >= WK_LEVEL_10)
+        im_files_of_report(&files, &(struct wk_channel_key){ item->channel_type, item->channel_id },
+                           &message);
     const struct im_reported r = { .key = { item->channel_type, item->channel_id },
+                                   .files = wk_buf_slice(&files),
                                    .reporter = item->uid, .reason = item->reason,
                                    .reported_ms = item->created_ms,
                                    .message_id = (uint64_t)item->message_id, .seq = item->seq,
@@ -597,11 +607,13 @@ static int import_reported(struct importing *i, const struct wk_item *item)
                                    .stream_data = item->stream_data,
                                    .truncated = item->truncated, .payload = item->payload };
 
+    im_report_put_encode(&i->row, &(struct im_report_put){ .notify = false });
+    im_reported_encode(&i->row, &r);
+    i->row.oom |= files.oom;
+    wk_buf_fini(&files);
     if (!im_profile_is_text(r.reason) || r.payload.n > IM_REPORT_PAYLOAD_MAX ||
         r.stream_data.n > IM_REPORT_PAYLOAD_MAX)
         return import_leave_out(i, item, "its reason is invalid, or its payload too long");
-    im_report_put_encode(&i->row, &(struct im_report_put){ .notify = false });
-    im_reported_encode(&i->row, &r);
     return i->row.oom ? WKIM_ENOMEM
                       : import_lane_send(&i->lanes, IM_REPORT_SLOT, IM_REPORT_PUT,
                                          wk_buf_slice(&i->row));

@@ -7,6 +7,7 @@
 #include "cluster/scatter.h"
 #include "im/answer.h"
 #include "im/company.h"
+#include "im/files/file_records.h"
 #include "im/profile.h"
 #include "im/refusal.h"
 #include "im/relation.h"
@@ -147,6 +148,9 @@ int wkim_profile_set(wkim_node *n, wkim_slice login_uid, const wkim_profile *pro
         rc = wk_people_need_lists(n);
     if (rc != WKIM_OK)
         return rc;
+    if (im_is_avatar_id(c.to.avatar) &&
+        (!login_uid.n || im_file_is_uploader(c.to.avatar, login_uid)))
+        c.holds_ms = im_profile_holds_ms(n->im, c.to.avatar);
     c.by_room_admin = login_uid.n && c.key.type == WKIM_CHANNEL_LIVE;
     im_profile_change_encode(&in, &c);
     rc = wk_api_prepare(&a, n, IM_PROFILE_SET, im_channel_slot(n->cluster, c.key.type, c.key.id),

@@ -6,9 +6,11 @@
 #include <wkim/profile.h>
 
 #include "base/base64.h"
+#include "base/level.h"
 #include "im/access_requests.h"
 #include "im/actor.h"
 #include "im/charge.h"
+#include "im/files/file_links.h"
 #include "im/history_requests.h"
 #include "im/profile.h"
 #include "im/report_requests.h"
@@ -93,11 +95,15 @@ static wkim_slice report_cut(struct im_reported *r, wkim_slice text)
     return wk_slice(text.p, text.n > IM_REPORT_PAYLOAD_MAX ? IM_REPORT_PAYLOAD_MAX : text.n);
 }
 
-static int report_complete(struct wk_call *put, struct im_reported r, const struct wk_record *m,
+static int report_complete(struct wk_api_call *a, struct im_reported r, const struct wk_record *m,
                            wkim_slice events)
 {
-    struct wk_buf in = WK_BUF_INIT, stream = WK_BUF_INIT;
+    struct wk_buf in = WK_BUF_INIT, stream = WK_BUF_INIT, files = WK_BUF_INIT;
+    struct wk_call *put = &a->call;
 
+    if (wkim_node_level(a->node) >= WK_LEVEL_10)
+        im_files_of_report(&files, &r.key, m);
+    r.files = wk_buf_slice(&files);
     report_stream_text(&stream, events);
     r.seq = m->message_seq;
     r.version = m->version + (report_stream_field(events, "stream_edited").n != 0);
@@ -107,9 +113,10 @@ static int report_complete(struct wk_call *put, struct im_reported r, const stru
     r.stream_data = report_cut(&r, wk_buf_slice(&stream));
     im_report_put_encode(&in, &(struct im_report_put){ .notify = true });
     im_reported_encode(&in, &r);
-    put->in = in.oom || stream.oom ? NULL : wk_blob_copy(in.p, in.n);
+    put->in = in.oom || stream.oom || files.oom ? NULL : wk_blob_copy(in.p, in.n);
     wk_buf_fini(&in);
     wk_buf_fini(&stream);
+    wk_buf_fini(&files);
     return put->in ? WKIM_OK : WKIM_ENOMEM;
 }
 
@@ -183,7 +190,7 @@ static void report_on_read(struct wk_call *c)
         report_ask(x, IM_MESSAGE_SYNC, x->slot, &in, report_on_read);
     } else {
         const wkim_slice events = paged ? wk_cursor_str(&found) : WK_LIT("");
-        report_charge(x, report_complete(&x->api->call, *r, &m, events));
+        report_charge(x, report_complete(x->api, *r, &m, events));
     }
 }
 

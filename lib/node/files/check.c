@@ -26,6 +26,7 @@
 #include "im/files/file_records.h"
 #include "im/restored.h"
 #include "node/data.h"
+#include "node/files/bucket_check.h"
 #include "node/files/dir.h"
 #include "node/files/owner.h"
 #include "node/backup/restore.h"
@@ -523,6 +524,8 @@ void wk_file_check_ask(wkim_node *n, enum wk_file_pass pass)
 {
     struct wk_file_check *c = n->file_check;
 
+    if (n->bucket_check && pass == WK_FILE_PASS_ALL)
+        wk_bucket_check_ask(n->bucket_check);
     if (!c)
         return;
     pthread_mutex_lock(&c->lock);
@@ -630,7 +633,8 @@ struct wk_file_losses wk_file_check_losses(const wkim_node *n)
     struct wk_file_check *c = n->file_check;
 
     if (!c)
-        return (struct wk_file_losses){};
+        return n->bucket_check ? wk_bucket_check_losses(n->bucket_check)
+                               : (struct wk_file_losses){};
     pthread_mutex_lock(&c->lock);
     struct wk_file_losses losses = c->losses;
 
@@ -677,7 +681,9 @@ int wk_file_check_start(wkim_node *n, wkim_error *err)
 {
     static const struct wk_job_calls calls = { .step = check_step };
 
-    if (!n->file_dir || n->file_check)
+    if (!n->file_dir)
+        return wk_bucket_check_add(n, err);
+    if (n->file_check)
         return WKIM_OK;
     struct wk_file_check *c = wk_calloc(1, sizeof(*c));
 

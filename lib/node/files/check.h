@@ -1,5 +1,5 @@
 /* Finds the attachments that files.dir has lost.  Any thread may call these functions.  On a node
- * without a folder, they do nothing. */
+ * without a folder, they do nothing, except that a pass over all files covers a bucket too. */
 #ifndef WK_NODE_FILES_CHECK_H
 #define WK_NODE_FILES_CHECK_H
 #include "backup/label.h"

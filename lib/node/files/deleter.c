@@ -9,6 +9,7 @@
 #include "node/files/deleter.h"
 
 #include "im/files/file_records.h"
+#include "im/report_requests.h"
 #include "node/files/dir.h"
 #include "node/files/owner.h"
 #include "node/files/peers.h"
@@ -52,12 +53,15 @@ struct deleting {
     int code;
 };
 
-/* An erasure has always deleted in a folder.  In a bucket it does so only with the key. */
+/* An erasure has always deleted in a folder.  In a bucket, the files of earlier erasures go
+ * only when files.deleteAfter applies. */
 static struct im_files_due deleter_settings(const wkim_node *n)
 {
     struct im_files_due settings = { .after_ms = 0 };
 
     (void)wk_retention_file_ms(n, &settings.after_ms);
+    if (wk_retention_spares_files(n))
+        settings.after_ms = 0;
     settings.deletes_erased = n->file_dir || settings.after_ms;
     return settings;
 }
@@ -334,12 +338,37 @@ int wk_file_deleter_add(wkim_node *n)
 
 /* ---- erasure --------------------------------------------------------------------------------- */
 
+/* These are the files of one user that reports hold. */
+struct evidence {
+    const char *prefix;
+    struct wk_buf ids;
+};
+
+/* The erasures and the reports share a slot, so this node has every report that came before. */
+static int deleter_note_evidence(void *evidence, wkim_slice key, wkim_slice row)
+{
+    struct evidence *e = evidence;
+    struct im_reported r;
+    (void)key;
+
+    if (im_reported_decode(&r, row) != WKIM_OK)
+        return WKIM_ECORRUPT;
+    for (size_t at = 0; at + IM_FILE_ID_BYTES <= r.files.n; at += IM_FILE_ID_BYTES) {
+        const wkim_slice id = wk_slice(r.files.p + at, IM_FILE_ID_BYTES);
+
+        if (!memcmp(id.p, e->prefix, IM_FILE_PART) && !im_file_is_among(id, wk_buf_slice(&e->ids)))
+            wk_buf_bytes(&e->ids, id.p, id.n);
+    }
+    return e->ids.oom ? WKIM_ENOMEM : 0;
+}
+
 /* A folder in trouble and a cluster that may not delete yet are in the verdict already. */
 int wk_file_deleter_erase(struct wk_job_step *step, const char *prefix, bool *stops_all)
 {
     struct wk_task *t = step->task;
     wkim_node *n = t->node;
     wkim_error err = { 0 };
+    struct evidence e = { .prefix = prefix, .ids = WK_BUF_INIT };
     uint64_t after_ms = 0;
     int rc = wk_file_store_is_bucket(n) ? wk_retention_file_ms(n, &after_ms) : WKIM_OK;
     const bool deletes = after_ms || n->file_dir;
@@ -348,15 +377,19 @@ int wk_file_deleter_erase(struct wk_job_step *step, const char *prefix, bool *st
         rc = wk_file_owner_confirm(t, &err);
     if (rc == WKIM_EDENIED)
         return WKIM_OK;
+    if (rc == WKIM_OK)
+        rc = wk_row_scan(n->store, IM_REPORT_SLOT, IM_TABLE_REPORT, WK_LIT(""), WK_LIT(""),
+                         deleter_note_evidence, &e);
     if (rc == WKIM_OK && !n->file_dir) /* Other nodes may have a folder. */
-        rc = wk_file_peers_erase(t, prefix);
+        rc = wk_file_peers_erase(t, prefix, wk_buf_slice(&e.ids));
     *stops_all = rc != WKIM_OK;
     if (rc == WKIM_OK && deletes) {
         struct wk_file_store store = wk_file_store_open(t);
 
-        rc = store.calls->erase(&store, prefix, &err);
+        rc = store.calls->erase(&store, prefix, wk_buf_slice(&e.ids), &err);
         wk_file_store_close(&store);
     }
+    wk_buf_fini(&e.ids);
     if (rc == WKIM_OK)
         return t->stop ? WKIM_ESTOPPED : rc;
     step->failure = err;

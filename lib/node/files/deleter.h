@@ -13,7 +13,8 @@ struct wk_file_figures {
 struct wk_file_figures wk_file_deleter_figures(const wkim_node *n);
 
 /* For the step of an erasure: deletes all files of a wkim_file_prefix in the folder, or with
- * files.deleteAfter in the bucket.  A copy succeeds without that.  A failure is described in
- * `step`, and sets *stops_all unless the files of other users may still be deleted. */
+ * files.deleteAfter in the bucket, except those that reports hold.  A copy succeeds without that.
+ * A failure is described in `step`, and sets *stops_all unless the files of other users may still
+ * be deleted. */
 int wk_file_deleter_erase(struct wk_job_step *step, const char *prefix, bool *stops_all);
 #endif

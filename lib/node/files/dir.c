@@ -62,6 +62,7 @@ struct wk_file_dir {
     struct {
         char uploader[IM_FILE_PART + 1];
         uint64_t until_ms;
+        struct wk_buf spared;
         enum wk_erasing state;
     } erasure;
 };
@@ -280,7 +281,8 @@ const char *wk_file_dir_address(const struct wk_file_dir *d)
 /* ---- questions of the peers, and erasure ----------------------------------------------------- */
 
 /* Begins an erasure, or tells how the same one has ended.  The caller holds the lock. */
-static enum wk_erasing dir_erase(struct wk_file_dir *d, const char *uploader, uint64_t until_ms)
+static enum wk_erasing dir_erase(struct wk_file_dir *d, const char *uploader, uint64_t until_ms,
+                                 wkim_slice spared)
 {
     const bool is_known =
         d->erasure.until_ms == until_ms && strcmp(d->erasure.uploader, uploader) == 0;
@@ -290,6 +292,10 @@ static enum wk_erasing dir_erase(struct wk_file_dir *d, const char *uploader, ui
     if (is_known && d->erasure.state != WK_ERASING_RUNS)
         return d->erasure.state;
     if (d->erasure.state != WK_ERASING_RUNS) {
+        wk_buf_fini(&d->erasure.spared);
+        wk_buf_bytes(&d->erasure.spared, spared.p, spared.n);
+        if (d->erasure.spared.oom)
+            return WK_ERASING_FAILED;
         memcpy(d->erasure.uploader, uploader, sizeof(d->erasure.uploader));
         d->erasure.until_ms = until_ms;
         d->erasure.state = WK_ERASING_RUNS;
@@ -305,9 +311,10 @@ static int dir_answer(void *node, wkim_slice request, struct wk_relayed *handle)
     struct wk_file_answer a = { .has_folder = d != NULL };
     char uploader[IM_FILE_PART + 1] = "";
     struct wk_buf out = WK_BUF_INIT;
+    struct wk_cursor in = wk_cursor(request);
     struct wk_file_question q;
 
-    if (wk_file_question_decode(&q, request) != WKIM_OK)
+    if (!wk_file_question_take(&q, &in))
         return WKIM_EPROTO;
     if (q.uploader.n == IM_FILE_PART)
         memcpy(uploader, q.uploader.p, IM_FILE_PART);
@@ -318,7 +325,7 @@ static int dir_answer(void *node, wkim_slice request, struct wk_relayed *handle)
         a.run = d->writer.run;
         a.count = d->error ? 0 : d->beacons;
         if (*uploader)
-            a.erasing = (uint8_t)dir_erase(d, uploader, q.until_ms);
+            a.erasing = (uint8_t)dir_erase(d, uploader, q.until_ms, wk_cursor_rest(&in));
         pthread_mutex_unlock(&d->lock);
     }
     wk_file_answer_encode(&out, &a);
@@ -346,10 +353,11 @@ static void dir_erase_if_asked(struct wk_file_dir *d)
         return;
     d->waiting_ms = wk_node_now_ms(d->node);
     /* The node that asks has read its own mark, but it may have another folder, or none. */
-    const int error = wk_file_ownership(d->node).state != WK_CLAIM_OWNER
-                          ? ECANCELED
-                          : wk_layout_erase(&d->writer, d->erasure.uploader,
-                                            d->erasure.until_ms / 1000, dir_goes_on, d);
+    const int error =
+        wk_file_ownership(d->node).state != WK_CLAIM_OWNER
+            ? ECANCELED
+            : wk_layout_erase(&d->writer, d->erasure.uploader, d->erasure.until_ms / 1000,
+                              wk_buf_slice(&d->erasure.spared), dir_goes_on, d);
 
     d->waiting_ms = 0;
     if (error && error != ECANCELED && error != ENOTEMPTY)
@@ -579,6 +587,7 @@ void wk_file_dir_free(wkim_node *n)
         wk_layout_remove_beacon(&d->writer);
     WK_ASSERT(d->reserved == 0);
     pthread_mutex_destroy(&d->lock);
+    wk_buf_fini(&d->erasure.spared);
     wk_free(d->root);
     wk_free(d->address);
     wk_free(d);

@@ -462,7 +462,21 @@ int wk_layout_delete(const char *root, const char *id)
 struct erasure {
     bool (*goes_on)(void *user);
     void *user;
+    wkim_slice spared;
 };
+
+/* Whether a spared file has this name as the part of its id at that depth, or as that of its type.
+ * The last part is random, so it alone tells the file. */
+static bool layout_is_spared(const struct erasure *e, const char *name, int depth)
+{
+    const size_t part = (size_t)(2 - depth) * (IM_FILE_PART + 1);
+
+    for (size_t at = 0; at + IM_FILE_ID_BYTES <= e->spared.n; at += IM_FILE_ID_BYTES) {
+        if (depth == 2 || strncmp(name, (const char *)e->spared.p + at + part, IM_FILE_PART) == 0)
+            return true;
+    }
+    return false;
+}
 
 /* Unlike wk_folder_remove, it shows its progress and can be stopped: a user may have a million
  * files.  `depth` counts the levels of folders that are left. */
@@ -471,9 +485,10 @@ static int layout_remove(const struct erasure *e, int parent, const char *name, 
     const int fd =
         depth ? openat(parent, name, O_RDONLY | O_DIRECTORY | O_CLOEXEC | O_NOFOLLOW) : -1;
     const bool is_file = !depth || (fd < 0 && (errno == ENOTDIR || errno == ELOOP));
+    const bool stays = layout_is_spared(e, name, depth);
 
     if (is_file)
-        return unlinkat(parent, name, 0) == 0 || errno == ENOENT ? 0 : errno;
+        return stays || unlinkat(parent, name, 0) == 0 || errno == ENOENT ? 0 : errno;
     if (fd < 0)
         return errno == ENOENT ? 0 : errno;
     DIR *dir = fdopendir(fd);
@@ -485,16 +500,18 @@ static int layout_remove(const struct erasure *e, int parent, const char *name, 
         else if (strcmp(entry->d_name, ".") != 0 && strcmp(entry->d_name, "..") != 0)
             error = layout_remove(e, fd, entry->d_name, depth - 1);
     }
+    if (!error && stays && fsync(fd) != 0) /* No removal of this folder will be synced. */
+        error = errno;
     (void)(dir ? closedir(dir) : close(fd));
-    if (!error && unlinkat(parent, name, AT_REMOVEDIR) != 0 && errno != ENOENT)
+    if (!error && !stays && unlinkat(parent, name, AT_REMOVEDIR) != 0 && errno != ENOENT)
         error = errno;
     return error;
 }
 
 int wk_layout_erase(struct wk_file_writer *w, const char *uploader, uint64_t until_s,
-                    bool (*goes_on)(void *user), void *user)
+                    wkim_slice spared, bool (*goes_on)(void *user), void *user)
 {
-    const struct erasure e = { goes_on, user };
+    const struct erasure e = { goes_on, user, spared };
     struct path path;
     char text[24];
 

@@ -60,9 +60,10 @@ int wk_layout_open(const char *root, const char *id, struct wk_file_opened *out)
 /* Deletes one file and its type, durably.  It succeeds also if the folder is there without them. */
 int wk_layout_delete(const char *root, const char *id);
 /* Deletes the files whose ids begin with these IM_FILE_PART digits, and keeps out those whose URLs
- * were signed until until_s.  `goes_on` is called after each file; false ends it with ECANCELED. */
+ * were signed until until_s.  The files stay whose ids `spared` has, one after the other.
+ * `goes_on` is called after each file; false ends it with ECANCELED. */
 int wk_layout_erase(struct wk_file_writer *w, const char *uploader, uint64_t until_s,
-                    bool (*goes_on)(void *user), void *user);
+                    wkim_slice spared, bool (*goes_on)(void *user), void *user);
 /* Deletes what has ended in meta/ by age_ms, which is the time that guards deletion by age. */
 int wk_layout_sweep(const struct wk_file_writer *w, uint64_t age_ms);
 

@@ -126,7 +126,8 @@ static int objects_take_page(struct wk_file_objects *o, const struct wk_s3_page 
         const bool is_file = im_is_file_id(r.name) && memcmp(r.name.p, prefix.p, prefix.n) == 0;
         const bool is_old = wk_slice_eq(r.name, prefix) && r.version.n && !is_latest;
 
-        if (purpose == DELETE_OLD_VERSIONS ? !is_old : !is_file)
+        if ((purpose == DELETE_OLD_VERSIONS ? !is_old : !is_file) ||
+            im_file_is_among(r.name, o->spared))
             continue;
         const int rc = purpose == FIND_FILE ? WKIM_OK : objects_ask(o, &r, err);
 
@@ -223,12 +224,22 @@ int wk_objects_delete(struct wk_file_objects *o, wkim_slice id, wkim_error *err)
     return rc == WKIM_OK && objects_have_versions(o) ? objects_delete_versions(o, id, err) : rc;
 }
 
-/* Avatars and older files have no record, so only a listing finds them. */
+/* Older avatars and files have no record, so only a listing finds them. */
 int wk_objects_erase(struct wk_file_objects *o, wkim_slice prefix, wkim_error *err)
 {
     const int rc = objects_walk(o, prefix, false, DELETE_FILES, err);
 
     return rc == WKIM_OK ? objects_delete_versions(o, prefix, err) : rc;
+}
+
+int wk_objects_has(struct wk_file_objects *o, wkim_slice id, wkim_error *err)
+{
+    return objects_ask(o, &(struct request){ HAS, .name = id }, err);
+}
+
+bool wk_objects_are_reachable(void)
+{
+    return wk_s3_client_new != NULL;
 }
 
 int wk_objects_have_file(struct wk_file_objects *o, wkim_error *err)

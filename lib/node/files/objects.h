@@ -7,6 +7,7 @@
 struct wk_file_objects {
     struct wk_task *task;
     struct wk_s3_client *client;
+    wkim_slice spared; /* An erasure leaves the files whose ids stand here, one after the other. */
 };
 /* Ends the connection.  The next call opens another. */
 void wk_objects_close(struct wk_file_objects *o);
@@ -15,6 +16,10 @@ void wk_objects_close(struct wk_file_objects *o);
 int wk_objects_delete(struct wk_file_objects *o, wkim_slice id, wkim_error *err);
 /* The same for all files whose ids begin with the prefix.  Other objects stay. */
 int wk_objects_erase(struct wk_file_objects *o, wkim_slice prefix, wkim_error *err);
+/* 1 if the bucket has this file, 0, or an error. */
+int wk_objects_has(struct wk_file_objects *o, wkim_slice id, wkim_error *err);
+/* Whether the program has the HTTP client, without which all these calls fail. */
+bool wk_objects_are_reachable(void);
 /* 1 if the bucket has any file, 0, or an error. */
 int wk_objects_have_file(struct wk_file_objects *o, wkim_error *err);
 

@@ -29,11 +29,12 @@ static int peers_list(wkim_node *n, struct wk_file_peers *out)
 }
 
 static int peers_send(struct wk_task *t, uint64_t node, const struct wk_file_question *q,
-                      uint64_t tag)
+                      wkim_slice spared, uint64_t tag)
 {
     struct wk_buf in = WK_BUF_INIT;
 
     wk_file_question_encode(&in, q);
+    wk_buf_bytes(&in, spared.p, spared.n);
     const int rc = in.oom ? WKIM_ENOMEM
                           : wk_node_relay_send(t->node, WK_RELAY_FILES, node, wk_buf_slice(&in),
                                                t->queue, tag);
@@ -46,7 +47,8 @@ void wk_file_peers_ask(struct wk_task *t, struct wk_file_peers *out)
 {
     (void)peers_list(t->node, out);
     for (size_t i = 0; i < out->n; i++)
-        t->pending += peers_send(t, out->of[i].node, &(struct wk_file_question){ 0 }, i) == WKIM_OK;
+        t->pending += peers_send(t, out->of[i].node, &(struct wk_file_question){ 0 }, WK_LIT(""),
+                                 i) == WKIM_OK;
     for (wkim_reply *r; (r = wk_task_next(t));) {
         struct wk_file_answer a;
         struct wk_file_peer *peer = &out->of[wkim_reply_tag(r)];
@@ -79,14 +81,14 @@ struct wk_file_mismatch wk_file_peers_compare(const struct wk_file_peers *peers,
 }
 
 static int peers_erase_on(struct wk_task *t, uint64_t node, const struct wk_file_question *q,
-                          bool *any_folder)
+                          wkim_slice spared, bool *any_folder)
 {
     struct wk_buf bytes = WK_BUF_INIT;
     struct wk_file_answer a = { 0 };
     int rc;
 
     do {
-        wk_task_note(t, peers_send(t, node, q, 0));
+        wk_task_note(t, peers_send(t, node, q, spared, 0));
         rc = wk_task_wait(t, &bytes);
         if (rc == WKIM_OK)
             rc = wk_file_answer_decode(&a, wk_buf_slice(&bytes));
@@ -99,7 +101,7 @@ static int peers_erase_on(struct wk_task *t, uint64_t node, const struct wk_file
 }
 
 /* Every node is asked, because their folders may differ.  One at a time, because they may not. */
-int wk_file_peers_erase(struct wk_task *t, const char *prefix)
+int wk_file_peers_erase(struct wk_task *t, const char *prefix, wkim_slice spared)
 {
     const struct wk_file_question q = { .uploader = wk_slice(prefix, IM_FILE_PART),
                                         .until_ms = wk_clock_wall_ms(t->node->clock) };
@@ -108,9 +110,9 @@ int wk_file_peers_erase(struct wk_task *t, const char *prefix)
     int rc = peers_list(t->node, &peers);
 
     if (rc == WKIM_OK && t->node->file_dir)
-        rc = peers_erase_on(t, t->node->set.node_id, &q, &any_folder);
+        rc = peers_erase_on(t, t->node->set.node_id, &q, spared, &any_folder);
     for (size_t i = 0; rc == WKIM_OK && i < peers.n; i++)
-        rc = peers_erase_on(t, peers.of[i].node, &q, &any_folder);
+        rc = peers_erase_on(t, peers.of[i].node, &q, spared, &any_folder);
     /* A URL is dated in seconds.  A new user of this uid must get a later one than the mark. */
     const uint64_t now_ms = wk_clock_wall_ms(t->node->clock);
 

@@ -24,6 +24,7 @@ struct wk_file_mismatch {
 /* The messages of WK_RELAY_FILES.  Without an uploader to erase, it asks only for the beacon. */
 #define WK_FILE_QUESTION_FIELDS(X) X(str, uploader) X(u64, until_ms)
 IM_REQUEST(wk_file_question, WK_FILE_QUESTION_FIELDS)
+/* From level 10, the ids of the files that an erasure spares may follow the question. */
 
 enum wk_erasing { WK_ERASING_DONE, WK_ERASING_RUNS, WK_ERASING_FAILED };
 #define WK_FILE_ANSWER_FIELDS(X) X(flag, has_folder) X(u64, run) X(u64, count) X(u8, erasing)
@@ -34,5 +35,5 @@ void wk_file_peers_ask(struct wk_task *t, struct wk_file_peers *out);
 struct wk_file_mismatch wk_file_peers_compare(const struct wk_file_peers *peers, const char *root);
 /* Deletes the files of a wkim_file_prefix on every node that runs, this one included.  It returns
  * WKIM_EIO if the folder of one cannot be used. */
-int wk_file_peers_erase(struct wk_task *t, const char *prefix);
+int wk_file_peers_erase(struct wk_task *t, const char *prefix, wkim_slice spared);
 #endif

@@ -80,9 +80,10 @@ static int store_folder_delete(struct wk_file_store *s, wkim_slice id, wkim_erro
     return store_result_of(wk_layout_delete(wk_file_dir_path(n), name), err);
 }
 
-static int store_folder_erase(struct wk_file_store *s, const char *prefix, wkim_error *err)
+static int store_folder_erase(struct wk_file_store *s, const char *prefix, wkim_slice spared,
+                              wkim_error *err)
 {
-    const int rc = wk_file_peers_erase(s->task, prefix);
+    const int rc = wk_file_peers_erase(s->task, prefix, spared);
 
     return rc == WKIM_EIO ? wk_fail(err, rc, "a node cannot delete in its files.dir") : rc;
 }
@@ -131,8 +132,10 @@ static int store_bucket_delete(struct wk_file_store *s, wkim_slice id, wkim_erro
     return wk_objects_delete(&s->bucket, id, err);
 }
 
-static int store_bucket_erase(struct wk_file_store *s, const char *prefix, wkim_error *err)
+static int store_bucket_erase(struct wk_file_store *s, const char *prefix, wkim_slice spared,
+                              wkim_error *err)
 {
+    s->bucket.spared = spared;
     return wk_objects_erase(&s->bucket, wk_str(prefix), err);
 }
 

@@ -17,9 +17,10 @@ struct wk_file_store_calls {
     int (*write_mark)(struct wk_file_store *s, const struct wk_owner_mark *mark, wkim_error *err);
     /* Returns 1 if the place has any file or cannot tell, 0, or an error. */
     int (*has_file)(struct wk_file_store *s, wkim_error *err);
-    /* These two also succeed if nothing is there.  `prefix` is a wkim_file_prefix. */
+    /* These two also succeed if nothing is there.  `prefix` is a wkim_file_prefix, and the
+     * files stay whose ids `spared` has, one after the other. */
     int (*delete_file)(struct wk_file_store *s, wkim_slice id, wkim_error *err);
-    int (*erase)(struct wk_file_store *s, const char *prefix, wkim_error *err);
+    int (*erase)(struct wk_file_store *s, const char *prefix, wkim_slice spared, wkim_error *err);
 };
 
 /* A node without a folder gets the calls of a bucket.  They fail if it has none either. */

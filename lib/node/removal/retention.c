@@ -12,6 +12,7 @@
 
 #include <stdio.h>
 
+#include "base/level.h"
 #include "control/control.h"
 #include "node/node.h"
 #include "node/removal/removal.h"
@@ -42,6 +43,8 @@ static const struct {
     [WK_SHARED_NOT_OFF] = { "retention.on", SWITCH, LOWEST, WK_SHARED_KEYS },
     [WK_SHARED_FIRST_START] = { NULL, NUMBER, HIGHEST, WK_SHARED_KEYS },
     [WK_SHARED_EVENTS] = { NULL, NUMBER, HIGHEST, WK_SHARED_KEYS },
+    [WK_SHARED_FILES_BUILT_IN] = { NULL, MILLISECONDS, HIGHEST, WK_SHARED_KEYS },
+    [WK_SHARED_FILES_FROM] = { NULL, NUMBER, HIGHEST, WK_SHARED_KEYS },
 };
 
 struct extreme {
@@ -78,6 +81,11 @@ static uint64_t retention_rank(enum wk_shared k, uint64_t value)
     return keys[k].keeps_most == ZERO_OR_HIGHEST && !value ? UINT64_MAX : value;
 }
 
+static uint64_t retention_value(const uint64_t values[WK_SHARED_KEYS], enum wk_shared k)
+{
+    return k == WK_SHARED_FILES && !values[k] ? values[WK_SHARED_FILES_BUILT_IN] : values[k];
+}
+
 /* Among equals the lowest id is named, so that all nodes word a difference alike. */
 static void retention_count(void *agreement, uint16_t id, const uint64_t values[WK_SHARED_KEYS])
 {
@@ -85,7 +93,7 @@ static void retention_count(void *agreement, uint16_t id, const uint64_t values[
 
     a->events |= (uint32_t)values[WK_SHARED_EVENTS];
     for (enum wk_shared k = 0; k < WK_SHARED_KEYS; k++) {
-        const struct extreme its = { id, values[k] };
+        const struct extreme its = { id, retention_value(values, k) };
         const uint64_t rank = retention_rank(k, its.value);
         const uint64_t most = retention_rank(k, a->most[k].value);
         const uint64_t least = retention_rank(k, a->least[k].value);
@@ -105,7 +113,8 @@ static void retention_update(struct wk_retention *r, const struct wk_members *m,
     wk_exchange_set(r->exchange, WK_SHARED_CLOCK, r->own[WK_SHARED_CLOCK]);
     a.awaited = wk_exchange_collect(r->exchange, m, now_ms, retention_count, &a);
     for (enum wk_shared k = 0; k < WK_SHARED_KEYS; k++)
-        WK_ASSERT(retention_rank(k, a.most[k].value) >= retention_rank(k, r->own[k]));
+        WK_ASSERT(retention_rank(k, a.most[k].value) >=
+                  retention_rank(k, retention_value(r->own, k)));
     if (!a.awaited || a.awaited == r->self)
         r->agreed_ms = now_ms;
     a.is_reported = now_ms > r->agreed_ms + WK_EXCHANGE_CONTACT_MS + WK_EXCHANGE_TICK_MS;
@@ -211,6 +220,15 @@ int wk_retention_file_ms(const wkim_node *n, uint64_t *ms)
     return a.awaited ? WKIM_EAGAIN : WKIM_OK;
 }
 
+bool wk_retention_spares_files(const wkim_node *n)
+{
+    const uint64_t from_ms = n->retention
+                                 ? retention_agreed(n->retention).most[WK_SHARED_FILES_FROM].value
+                                 : n->files_from_ms;
+
+    return wk_clock_age_ms(n->clock) < from_ms;
+}
+
 /* ---- warnings -------------------------------------------------------------------------------- */
 
 struct text {
@@ -261,9 +279,14 @@ void wk_retention_warnings(const wkim_node *n, wk_retention_warn_fn warn, void *
     const struct agreement a = retention_agreed(n->retention);
     const bool would_delete = a.most[WK_SHARED_NOT_OFF].value || a.most[WK_SHARED_FORGET].value ||
                               a.most[WK_SHARED_FEED].value || a.most[WK_SHARED_FILES].value;
+    /* During an upgrade, the same file gives 0.10.0 another files.deleteAfter than this release. */
+    const bool defaults_differ = wkim_node_level(n) < WK_LEVEL_10 &&
+                                 a.most[WK_SHARED_FILES_BUILT_IN].value &&
+                                 !a.most[WK_SHARED_FILES].value;
 
     for (enum wk_shared k = 0; k < WK_SHARED_KEYS; k++) {
-        if (!retention_matters(&a, k) || a.most[k].value == a.least[k].value)
+        if (!retention_matters(&a, k) || a.most[k].value == a.least[k].value ||
+            (k == WK_SHARED_FILES && defaults_differ))
             continue;
         const bool is_unset = k == WK_SHARED_ON && a.most[WK_SHARED_NOT_OFF].value;
         const struct text most = retention_text(k, a.most[k].value);
@@ -295,6 +318,12 @@ static void retention_read_own(const wkim_node *n, uint64_t own[WK_SHARED_KEYS])
     own[WK_SHARED_FORGET_FROM] = n->forget_from_ms;
     own[WK_SHARED_FIRST_START] = n->first_start_ms;
     own[WK_SHARED_EVENTS] = n->webhooks.own;
+    own[WK_SHARED_FILES_FROM] = n->files_from_ms;
+    own[WK_SHARED_FILES_BUILT_IN] = 0;
+    if (!wkim_config_is_set(n->cfg, keys[WK_SHARED_FILES].name)) {
+        own[WK_SHARED_FILES_BUILT_IN] = own[WK_SHARED_FILES];
+        own[WK_SHARED_FILES] = 0;
+    }
     own[WK_SHARED_FEED] |= (uint64_t)wkim_config_int(n->cfg, "search.on");
 }
 

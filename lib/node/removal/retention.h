@@ -27,6 +27,8 @@ bool wk_retention_is_on(const wkim_node *n);
 uint64_t wk_retention_forget_ms(const wkim_node *n);
 /* The same for files.deleteAfter.  WKIM_EAGAIN, with 0: a member's settings are unknown. */
 int wk_retention_file_ms(const wkim_node *n, uint64_t *ms);
+/* Whether the built-in files.deleteAfter has yet to pass since an upgrade brought it. */
+bool wk_retention_spares_files(const wkim_node *n);
 
 /* Calls `warn` for each key that differs between members, and if deletion is paused. */
 #define WK_RETENTION_PAUSED "retention" /* the key of the latter */

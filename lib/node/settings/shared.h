@@ -25,6 +25,10 @@ enum wk_shared {
     WK_SHARED_NOT_OFF,     /* retention.on, which is true by default */
     WK_SHARED_FIRST_START, /* a Unix time, see config/first_start.h */
     WK_SHARED_EVENTS,      /* the webhook events that the node sends, as bits */
+    /* A files.deleteAfter that is not set stands here, and is 0 above.  0.10.0 has 0 by default,
+     * and would report any other value as a difference. */
+    WK_SHARED_FILES_BUILT_IN,
+    WK_SHARED_FILES_FROM, /* a Unix time and no setting */
     /* The rest is unknown to 0.10.0, and no matter for retention. */
     WK_SHARED_TOKEN_SETTLED, /* the node will not exchange its token for another member's */
     WK_SHARED_TOKEN,         /* the bytes of its generated managerToken, padded with zeros */

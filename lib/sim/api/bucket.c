@@ -61,14 +61,16 @@ static int bucket_has_file(struct wk_file_store *s, wkim_error *err)
     return rc == WKIM_OK ? found : rc;
 }
 
-static int bucket_delete(struct wk_file_store *s, wkim_slice prefix, wkim_error *err)
+static int bucket_remove(struct wk_file_store *s, wkim_slice prefix, wkim_slice spared,
+                         wkim_error *err)
 {
     struct wk_sim_bucket *b = bucket_reach(s);
 
     for (size_t at = 0; b && at < b->ids.n;) {
         uint8_t *id = b->ids.p + at;
 
-        if (!bucket_begins_with(id, prefix)) {
+        if (!bucket_begins_with(id, prefix) ||
+            im_file_is_among(wk_slice(id, IM_FILE_ID_BYTES), spared)) {
             at += IM_FILE_ID_BYTES;
         } else if (bucket_begins_with(id, b->refused)) {
             return wk_fail(err, WKIM_EIO, "the bucket refuses a deletion");
@@ -80,9 +82,15 @@ static int bucket_delete(struct wk_file_store *s, wkim_slice prefix, wkim_error 
     return bucket_answer(s, b, err);
 }
 
-static int bucket_erase(struct wk_file_store *s, const char *prefix, wkim_error *err)
+static int bucket_delete(struct wk_file_store *s, wkim_slice id, wkim_error *err)
 {
-    return bucket_delete(s, wk_str(prefix), err);
+    return bucket_remove(s, id, WK_LIT(""), err);
+}
+
+static int bucket_erase(struct wk_file_store *s, const char *prefix, wkim_slice spared,
+                        wkim_error *err)
+{
+    return bucket_remove(s, wk_str(prefix), spared, err);
 }
 
 const struct wk_file_store_calls wk_sim_bucket_calls = { .read_mark = bucket_read_mark,

@@ -2,8 +2,10 @@
  * repair has mixed.  test/api/test_file_life.py has the ends of messages. */
 #include "node_test.h"
 
+#include <inttypes.h>
 #include <unistd.h>
 
+#include "base/folder.h"
 #include "im/files/file_links.h"
 #include "node/files/check.h"
 #include "node/files/owner.h"
@@ -223,6 +225,33 @@ static void a_live_message_keeps_its_file_whatever_the_record_says(void **state)
         read_as("bob", &unsent) + read_as("bob", &miscounted) + read_as("bob", &undone), 15);
 }
 
+static void restart_with_built_in_time(uint64_t first_start_ms)
+{
+    char line[24];
+
+    (void)snprintf(line, sizeof(line), "%" PRIu64 "\n", first_start_ms);
+    assert_true(wk_folder_put(t.n->data_dir, "FIRST_START_0.11", text(line)));
+    node_stop(&t);
+    node_start(&t, (const char *[]){ "files.dir", folder, NULL });
+}
+
+static void the_built_in_time_counts_from_the_first_start_of_the_release(void **state)
+{
+    const uint64_t week_ms = 7 * UINT64_C(86400000);
+    (void)state;
+
+    restart_with_built_in_time(wk_wall_ms() - week_ms + 3600000);
+    const struct id old = store(false), witness = store(true);
+
+    rewrite(&old, (struct im_file){ .state = IM_FILE_ENDED, .since_ms = 1 }, false);
+    rewrite(&witness, (struct im_file){ .state = IM_FILE_DECLARED }, false);
+    await_state(&witness, IM_FILE_ENDED);
+    assert_int_equal(state_of(&old), IM_FILE_ENDED);
+    restart_with_built_in_time(wk_wall_ms() - week_ms - 3600000);
+    await_state(&old, 0);
+    assert_int_equal(state_of(&witness), IM_FILE_ENDED);
+}
+
 /* Waits until the check has had a whole step as the folder's owner. */
 static void await_check(void)
 {
@@ -275,6 +304,8 @@ int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(ids_are_found_wherever_they_stand),
+        cmocka_unit_test_setup_teardown(
+            the_built_in_time_counts_from_the_first_start_of_the_release, setup, teardown),
         cmocka_unit_test_setup_teardown(bytes_are_stored_and_read_by_the_access_rule, setup,
                                         teardown),
         cmocka_unit_test_setup_teardown(a_declared_file_ends_after_a_week_and_its_record_goes,

@@ -6,6 +6,7 @@
 /* files.c */
 enum wk_call_result im_files_handle(struct im_slot *is, struct wk_call *c);
 enum wk_call_result im_file_get_handle(struct im_slot *is, struct wk_call *c);
+enum wk_call_result im_files_ended_handle(struct im_slot *is, struct wk_call *c);
 /* file_list.c */
 enum wk_call_result im_file_list_handle(struct im_slot *is, struct wk_call *c);
 /* file_due.c */

@@ -356,3 +356,28 @@ enum wk_call_result im_file_get_handle(struct im_slot *is, struct wk_call *c)
 {
     return im_read(is, c, files_read_record);
 }
+
+static void files_read_ended(struct im_slot *is, struct wk_call *c)
+{
+    struct wk_cursor ids = wk_cursor(wk_blob_slice(c->in));
+    struct wk_buf row = WK_BUF_INIT;
+    struct im_file f;
+    int rc = wk_cursor_left(&ids) % IM_FILE_ID_BYTES ? WKIM_EPROTO : WKIM_OK;
+
+    while (rc == WKIM_OK && wk_cursor_left(&ids)) {
+        const wkim_slice id = wk_cursor_bytes(&ids, IM_FILE_ID_BYTES);
+
+        rc = im_file_stored(wk_slot_store(is->slot), c->slot, id, &row, &f);
+        if (rc == WKIM_OK && f.state >= IM_FILE_ENDED)
+            wk_buf_bytes(&c->out, id.p, id.n);
+        if (rc == WKIM_ENOTFOUND)
+            rc = WKIM_OK;
+    }
+    c->code = c->out.oom ? WKIM_ENOMEM : rc;
+    wk_buf_fini(&row);
+}
+
+enum wk_call_result im_files_ended_handle(struct im_slot *is, struct wk_call *c)
+{
+    return im_read(is, c, files_read_ended);
+}

@@ -8,11 +8,12 @@
 #include <strings.h>
 
 #include "base/hex.h"
+#include "base/level.h"
 #include "base/sized.h"
+#include "cluster/scatter.h"
 #include "im/answer.h"
 #include "im/files/file_records.h"
 #include "im/charge.h"
-#include "im/profile.h"
 #include "node/service/charged.h"
 #include "node/files/file_links.h"
 #include "node/files/owner.h"
@@ -217,8 +218,8 @@ void wk_file_call_next(struct wk_api_call *a, uint16_t op, uint32_t slot, struct
     done(c);
 }
 
-/* The answer has the channel's last seq, which completes the id in a->text.  The record comes only
- * now, so that a user who is refused stores nothing. */
+/* For a channel, the answer has its last seq, which completes the id in a->text.  The record comes
+ * only now, so that a user who is refused stores nothing. */
 static void file_on_admitted(struct wk_call *c)
 {
     struct wk_api_call *a = WK_CONTAINER(c, struct wk_api_call, call);
@@ -230,11 +231,12 @@ static void file_on_admitted(struct wk_call *c)
         wk_api_done(c);
         return;
     }
-    if (snprintf(seq, sizeof(seq), "%0*" PRIx64, IM_FILE_SEQ_DIGITS, c->number[0]) ==
-        IM_FILE_SEQ_DIGITS)
+    if (c->op == IM_FILES && snprintf(seq, sizeof(seq), "%0*" PRIx64, IM_FILE_SEQ_DIGITS,
+                                      c->number[0]) == IM_FILE_SEQ_DIGITS)
         memcpy(a->text.p + (u.id.p - a->text.p) + IM_FILE_RANDOM_AT, seq, IM_FILE_SEQ_DIGITS);
     wk_buf_bytes(&request, a->text.p, a->text.n);
-    wk_file_call_next(a, IM_FILE_ADD, c->slot, &request, wk_api_done);
+    wk_file_call_next(a, IM_FILE_ADD, im_channel_slot(a->node->cluster, u.key.type, u.key.id),
+                      &request, wk_api_done);
 }
 
 /* It becomes a signed header, in which S3 would collapse blanks. */
@@ -304,15 +306,16 @@ static int file_upload(wkim_node *n, const struct uploading *how, wkim_queue *q,
     memcpy(id + IM_FILE_CHANNEL_AT, s.channel, IM_FILE_PART);
     id[IM_FILE_RANDOM_AT - 1] = '/';
     wk_hex_lower(id + IM_FILE_RANDOM_AT, random, sizeof(random));
-    if (!how->is_avatar) {
+    if (!how->is_avatar || wkim_node_level(n) >= WK_LEVEL_10) {
         const wkim_slice mark = WK_LIT(IM_FILE_RECORDED);
 
         memcpy(id + sizeof(id) - mark.n, mark.p, mark.n);
+        s.done = file_on_admitted;
     }
     const uint64_t now_ms = wk_clock_wall_ms(n->clock);
     const uint64_t url_ms = (uint64_t)wkim_config_int(n->cfg, "files.linkExpire");
     const struct im_file_add add = {
-        .key = s.target.key,
+        .key = how->is_avatar ? im_avatar_key(wk_slice(id, sizeof(id))) : s.target.key,
         .id = wk_slice(id, sizeof(id)),
         .state = u->for_message ? IM_FILE_DECLARED : IM_FILE_UPLOADED,
         .bytes = u->bytes,
@@ -322,8 +325,6 @@ static int file_upload(wkim_node *n, const struct uploading *how, wkim_queue *q,
     };
 
     im_file_add_encode(&s.kept, &add);
-    if (s.op == IM_FILES)
-        s.done = file_on_admitted;
     return file_end(&s, WKIM_OK, file_fill_upload, q, tag);
 }
 
@@ -409,11 +410,104 @@ static int file_sign_links(struct asking *a, const wkim_slice *ids, const wkim_s
             break;
         wk_sigv4_get(&s.url, &s.s3, ids[i], name);
         file_add(&a->kept, &s, ids[i]);
-        if (a->op == IM_FILES)
-            wk_buf_bytes(&a->target.request, ids[i].p, ids[i].n);
+        wk_buf_bytes(&a->target.request, ids[i].p, ids[i].n);
     }
     wk_file_signing_fini(&s);
     return rc;
+}
+
+/* The call's request has no_store and the ids, and the reply's bytes have those that have ended.
+ * The avatars of many people are asked for together, so one that has ended is only left out. */
+static void file_fill_avatars(struct wk_api_call *a, struct wkim_reply *r)
+{
+    struct wk_cursor ids = wk_cursor(wk_blob_slice(a->call.in));
+    struct wk_buf rows = WK_BUF_INIT;
+    struct wk_file_signing s;
+
+    if (r->code != WKIM_OK)
+        return;
+    rows.oom = !wk_file_signing_init(&s, a->node);
+    wk_file_signing_keep_stable(&s);
+    s.s3.no_store = wk_cursor_u8(&ids);
+    while (!rows.oom && wk_cursor_left(&ids)) {
+        const wkim_slice id = wk_cursor_bytes(&ids, IM_FILE_ID_BYTES);
+
+        if (im_file_is_among(id, wk_buf_slice(&r->bytes)))
+            continue;
+        wk_sigv4_get(&s.url, &s.s3, id, WK_LIT(""));
+        file_add(&rows, &s, id);
+    }
+    if (rows.oom) {
+        wk_reply_result(r, WKIM_ENOMEM, 0);
+    } else if (rows.n || !r->bytes.n) {
+        wk_reply_fill(r, &rows, WK_REPLY_FILES);
+    } else {
+        wk_reply_result(r, WKIM_EDENIED, 0);
+        r->refusal = "file_ended";
+        (void)snprintf(r->text, sizeof(r->text),
+                       "file_ids[0] has ended: no profile has it any more");
+    }
+    wk_buf_fini(&rows);
+    wk_file_signing_fini(&s);
+}
+
+static void file_on_avatars_read(struct wk_scatter *s)
+{
+    struct wk_api_call *a = wk_scatter_user(s);
+
+    a->call.code = wk_scatter_code(s);
+    if (a->call.code == WKIM_OK)
+        wk_scatter_join(s, 0, &a->call.out);
+    if (a->call.out.oom)
+        a->call.code = WKIM_ENOMEM;
+    wk_scatter_free(s);
+    a->call.done(&a->call);
+}
+
+/* Older avatars have no record to ask. */
+static void file_read_avatars(struct wk_api_call *a, const wkim_slice *ids, size_t n)
+{
+    struct wk_scatter *s = NULL;
+
+    for (size_t i = 0; a->call.code == WKIM_OK && i < n; i++) {
+        const struct wk_channel_key key = im_avatar_key(ids[i]);
+
+        if (!im_file_had_record(ids[i]) || wkim_node_level(a->node) < WK_LEVEL_10)
+            continue;
+        if (!s)
+            a->call.code = wk_scatter_new(&s, a->node->cluster, NULL);
+        if (a->call.code == WKIM_OK)
+            wk_buf_bytes(wk_scatter_request(s, im_channel_slot(a->node->cluster, key.type, key.id)),
+                         ids[i].p, ids[i].n);
+    }
+    if (s && a->call.code == WKIM_OK)
+        wk_scatter_send(s, IM_FILES_ENDED, file_on_avatars_read, a);
+    else
+        a->call.done(&a->call);
+}
+
+static int file_link_avatars(wkim_node *n, const struct wk_file_links *l, wkim_queue *q,
+                             uint64_t tag)
+{
+    struct wk_buf request = WK_BUF_INIT;
+    struct wk_api_call *a = NULL;
+    struct asking s = { 0 };
+    int rc = WKIM_OK;
+
+    memcpy(s.channel, IM_FILE_AVATARS, sizeof(s.channel));
+    for (size_t i = 0; rc == WKIM_OK && i < l->n_file_ids; i++)
+        rc = file_check_link(&s, l->file_ids[i], WK_LIT(""), i);
+    if (rc != WKIM_OK)
+        return rc;
+    wk_buf_u8(&request, l->no_store);
+    for (size_t i = 0; i < l->n_file_ids; i++)
+        wk_buf_bytes(&request, l->file_ids[i].p, l->file_ids[i].n);
+    rc = wk_api_prepare(&a, n, IM_FILE_GET, 0, &request, WK_LIT(""), q, tag);
+    if (!a)
+        return rc;
+    a->fill = file_fill_avatars;
+    file_read_avatars(a, l->file_ids, l->n_file_ids);
+    return WKIM_OK;
 }
 
 int wk_file_links_with(wkim_node *n, const struct wk_file_links *l, wkim_queue *q, uint64_t tag)
@@ -431,8 +525,8 @@ int wk_file_links_with(wkim_node *n, const struct wk_file_links *l, wkim_queue *
     if (rc == WKIM_OK && n_names && n_names != l->n_file_ids)
         rc = wk_refuse(WKIM_EINVAL, "names must have one entry for each of file_ids");
     if (rc == WKIM_OK && l->are_avatars)
-        rc = file_begin_avatar(&s, n, WK_LIT(WKIM_SYSTEM_UID));
-    else if (rc == WKIM_OK)
+        return file_link_avatars(n, l, q, tag);
+    if (rc == WKIM_OK)
         rc = file_begin(&s, n, l->login_uid, l->channel_id, l->channel_type, WKIM_ACTION_READ);
     if (rc != WKIM_OK)
         return rc;

@@ -225,11 +225,15 @@ int wkim_file_get(wkim_node *n, wkim_slice file_id, wkim_queue *q, uint64_t tag)
     return rc == WKIM_OK ? records_find(n, file_id, records_on_got, records_fill_info, q, tag) : rc;
 }
 
-/* A restore cannot count the strays of a bucket, so they have no record at all. */
+/* A restore cannot count the strays of a bucket, so they have no record at all.  Neither has an
+ * avatar from below level 10, which is deleted in the same way. */
 static bool records_is_deletable_stray(const struct wk_api_call *a)
 {
+    const wkim_slice id = wk_buf_slice(&a->text);
     struct im_file_missing missing;
 
+    if (a->call.code == WKIM_ENOTFOUND && im_is_avatar_id(id) && !im_file_had_record(id))
+        return true;
     return a->call.code == WKIM_ENOTFOUND &&
            im_file_missing_decode(&missing, wk_buf_slice(&a->call.out)) == WKIM_OK &&
            missing.may_be_stray;
@@ -261,8 +265,8 @@ static void records_fill_deleted(struct wk_api_call *a, struct wkim_reply *r)
     (void)a;
     if (r->code == WKIM_ENOTFOUND)
         (void)snprintf(r->text, sizeof(r->text),
-                       "the file has no record: it has been deleted, is an avatar, or is from "
-                       "before release 0.9.0");
+                       "the file has no record: it has been deleted, or is from before release "
+                       "0.9.0");
 }
 
 int wkim_file_delete(wkim_node *n, wkim_slice file_id, wkim_queue *q, uint64_t tag)

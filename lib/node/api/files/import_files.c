@@ -17,6 +17,7 @@
 #include "backup/file.h"
 #include "backup/files.h"
 #include "backup/restore_files.h"
+#include "base/level.h"
 #include "base/folder.h"
 #include "bundle/bundle.h"
 #include "im/files/file_links.h"
@@ -373,8 +374,13 @@ int import_file_record(struct importing *i, const struct wk_item *item)
     char place[PLACE_BYTES + 1];
 
     files_place(place, item, 1);
-    if (!im_is_file_id(item->file_id) ||
-        memcmp(item->file_id.p + IM_FILE_CHANNEL_AT, place, IM_FILE_PART) != 0)
+    const bool is_avatar =
+        im_is_avatar_id(item->file_id) && wk_slice_eq(item->channel_id, item->file_id);
+
+    if (is_avatar && i->node && wkim_node_level(i->node) < WK_LEVEL_10)
+        return import_leave_out(i, item, "the record of an avatar needs feature level 10");
+    if (!is_avatar && (!im_is_file_id(item->file_id) ||
+                       memcmp(item->file_id.p + IM_FILE_CHANNEL_AT, place, IM_FILE_PART) != 0))
         return import_leave_out(i, item, "its file_id is not that of a file in this channel");
     if (item->state < IM_FILE_UPLOADED || item->state > IM_FILE_ERASED ||
         item->created_ms > INT64_MAX || item->updated_ms > INT64_MAX ||

@@ -4,8 +4,11 @@
  * Positions go back when the other slot loses the end of its log (repair, an older backup).  So the
  * row also has the newest time of all effects so far: one with a newer time is none of them, and
  * counting goes on from its position.  No wrong clock lets an effect count twice. */
+#include "im/machine/internal.h"
+
 #include "im/conversation/conversation.h"
 #include "im/effect_requests.h"
+#include "im/files/file_links.h"
 #include "im/push_store.h"
 
 static bool effects_is_new(const struct im_effect_part *m, const struct im_effect_mark *last)
@@ -71,6 +74,8 @@ int im_effects_apply(struct im_slot *is, struct wk_txn *txn, const struct im_com
             rc = im_conv_renew_apply(is, txn, &part);
         else if (part.op == IM_SLEEP)
             rc = im_conv_notices_apply(is, txn, part.in);
+        else if (part.op == IM_FILE_STEPS)
+            rc = im_file_holds_apply(is, txn, part.in);
         else if (part.op == IM_PUSH_REGISTER)
             rc = im_push_store_effects(&registry, part.in);
     }

@@ -30,8 +30,7 @@
 #define TAG_INCOMPLETE "wkim-incomplete" /* It takes the place of TAG_FILES. */
 #define TAG_KEEP "wkim-last-copy"        /* Every pin has this tag. */
 #define TAG_PREDECESSOR "wkim-predecessor"
-#define EXIT_UNREAD 3 /* restic has written a snapshot without the files that it could not read.   \
-                       */
+#define EXIT_UNREAD 3 /* The snapshot lacks the files that restic could not read. */
 #define OPTIONS_MAX 100
 #define WORDS(...) ((const char *const[]){ __VA_ARGS__, NULL })
 

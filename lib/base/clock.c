@@ -33,6 +33,11 @@ uint64_t wk_wall_us(void)
     return clock_read_us(CLOCK_REALTIME);
 }
 
+uint64_t wk_boot_ms(void)
+{
+    return clock_read_us(CLOCK_BOOTTIME) / 1000;
+}
+
 /* A delay between the two readings makes it too small, never too large. */
 uint64_t wk_asleep_us(void)
 {

@@ -11,6 +11,7 @@ uint64_t wk_now_ms(void);       /* monotonic */
 uint64_t wk_now_us(void);       /* monotonic */
 uint64_t wk_wall_ms(void);      /* Unix time by the system clock; a node reads its wk_clock */
 uint64_t wk_wall_us(void);
+uint64_t wk_boot_ms(void);      /* monotonic, and it runs on while the machine is suspended */
 uint64_t wk_asleep_us(void);    /* how long the machine has been suspended since it booted */
 
 /* Timed waits on the monotonic clock, so that a change of the wall clock does not lengthen them.

@@ -133,6 +133,9 @@ struct wk_slot_machine {
      * dropped and read again from the store.  Who is connected stays. */
     void (*undo)(void *user, struct wk_slot *slot);
     enum wk_call_kind (*kind)(void *user, uint16_t op, wkim_slice in); /* NULL: all are changes */
+    /* How long the leader may hold back the answer on purpose.  A call to another node has so much
+     * more time than options.request_ms.  NULL: none has. */
+    uint64_t (*wait_ms)(uint16_t op, wkim_slice in);
     /* Whether a command only gives room back: such ones go on while the disk is nearly full. */
     bool (*frees)(uint16_t op, wkim_slice in);
     /* What an operation is called in logs and reasons, "unknown" if it is not known.  NULL: no

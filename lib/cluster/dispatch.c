@@ -278,15 +278,24 @@ uint64_t wk_cluster_request_ms(const struct wk_cluster *c)
     return c->opt.request_ms;
 }
 
+static uint64_t dispatch_limit_ms(const struct wk_slot *s, const struct dispatched *e)
+{
+    const struct wk_call *c = e->remote.call;
+    const bool may_be_held = e->given && s->machine->wait_ms;
+
+    return s->cluster->opt.request_ms +
+           (may_be_held ? s->machine->wait_ms(c->op, wk_blob_slice(c->in)) : 0);
+}
+
 /* Why a call waits no longer; WKIM_OK: it does. */
 static int dispatch_time_over(const struct wk_dispatch *d, const struct dispatched *e)
 {
     const struct wk_slot *s = d->slot;
     const uint64_t now = s->shard->now_ms;
-    const bool over = now >= e->since_ms + s->cluster->opt.request_ms;
 
     if (e->remote.served)
         return WKIM_OK; /* the slot itself sees to it */
+    const bool over = now >= e->since_ms + dispatch_limit_ms(s, e);
     if (e->given)
         return !over ? WKIM_OK : e->kind >= WK_CALL_ASKS ? WKIM_ETIMEOUT : WKIM_EUNKNOWN;
     if (atomic_load_explicit(&s->cluster->refusing, memory_order_relaxed))

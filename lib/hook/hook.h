@@ -98,7 +98,7 @@ struct wk_webhook_request {
     struct wk_blob *message; /* OFFLINE */
     struct wk_webhook_origin *origin; /* OFFLINE: its row; NULL: none */
     struct wk_record record; /* borrowed from message */
-    bool list, pair_ids;
+    bool list, unacked, pair_ids;
     uint32_t compress_above, lane;
     uint64_t node_id;
     size_t bytes;
@@ -213,6 +213,7 @@ struct wk_webhook_offline {
     struct wk_blob *message;
     const struct wk_record *record; /* borrowed from message */
     bool list;                      /* the receivers were named by the sender */
+    bool unacked;                   /* they did not acknowledge it, and may have lost access */
     wkim_slice uids;                /* repeated str; empty: nobody is away */
 };
 void wk_webhook_offline(struct wk_webhook *w, const struct wk_webhook_offline *o, uint64_t now_ms);

@@ -296,6 +296,7 @@ static int offline_one_list(struct wk_webhook *w, const struct wk_webhook_offlin
     r->record = *m;
     r->event_ms = m->timestamp_ms;
     r->list = o->list;
+    r->unacked = o->unacked;
     r->origin = origin;
     wk_webhook_set_delivery(r, wk_hash64(uids.p, uids.n, (uint64_t)m->message_id),
                             wk_hash64(&m->message_id, sizeof(m->message_id), uids.n));

@@ -98,12 +98,14 @@ struct im_offline_row {
     enum wk_class cls;
     uint64_t id;
     bool unwanted; /* a typing signal: no list is made */
+    uint64_t repeat_cutoff; /* not 0: a new leader repeats it, with this cutoff (cutoff.h) */
 };
 struct im_offline_list {
     struct im_offline_row row;
     struct wk_blob *blob;
     const struct wk_record *record; /* borrowed from blob */
     bool named;                     /* the receivers were named by the sender */
+    bool unacked;                   /* they did not acknowledge it, and may have lost access */
     bool lost;                      /* no memory: there is a row, and it must be asked for again */
     wkim_slice uids;                /* repeated str; with a row also empty */
 };
@@ -137,10 +139,12 @@ struct im_options {
     uint64_t node_id;
     const struct wk_log *log;
     const struct wk_clock *clock; /* borrowed; NULL: the system's */
+    uint64_t (*boot_ms)(void);    /* for leases (lease.h); NULL: the time of the shards */
     const _Atomic uint32_t *level; /* the feature level, borrowed; NULL: the newest */
     bool token_auth;            /* tokenAuthOn */
     bool any_device_counts;     /* as online for msg.offline, also if the user has a master */
     bool only_masters_count;    /* also if the user has none; any_device_counts wins */
+    bool connected_is_online;   /* for msg.offline, also without a RECVACK */
     bool lists_sender;          /* msg.offline names the sender too */
     bool event_names_peer, event_quotes_id; /* compat: peerChannelIds, stringEventIds */
     bool allowlist_off_of_person;
@@ -216,7 +220,8 @@ struct im_options {
     /* Row `id` of the offline queue is in the store, in the order of the rows.  Not 0: its
      * receivers are wanted, with this ticket; 0: im_offline_again asks for them later. */
     uint32_t (*on_offline_row)(void *user, uint32_t slot, enum wk_class cls, uint64_t id);
-    /* Comes first for a new row of the notify or push queue, with its message; may be NULL. */
+    /* Comes first for a new row of the notify or push queue; may be NULL.  `message` is NULL if the
+     * row has to be read from the store. */
     void (*on_message_row)(void *user, uint32_t slot, enum im_pending what, enum wk_class cls,
                            uint64_t id, const struct wk_record *message);
     /* Row `id` of the push queue is in the store. */

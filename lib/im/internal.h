@@ -126,6 +126,9 @@ struct im_holder {
     bool unlisted;            /* it has to name them */
     bool missed;              /* it has to close them, for they missed something */
     bool asked;               /* for them; the answer is under way */
+    bool untold;              /* an IM_TELL has failed since it last named them */
+    uint32_t telling;         /* IM_TELLs under way */
+    uint64_t lease_ms;        /* its lease on logins ends by then (lease.h) */
     uint8_t differs;          /* so many times the node had other clients */
     uint64_t digest;          /* im_conn_mix of those that are known, added up */
     uint64_t cutoff;          /* with `missed`: which clients it closes (cutoff.h) */
@@ -143,11 +146,16 @@ static inline void im_holder_fails(struct im_holder *h, uint64_t now_ms)
     h->next_ms = 0; /* its clients wait until it is asked */
 }
 
+/* The events for those who are away. */
+enum im_away_event { IM_AWAY_OFFLINE, IM_AWAY_PUSH, IM_AWAY_EVENTS };
+
 /* What is known of a login's socket (deliver/written.c).  Numbers are those of im_posts.pushed. */
 struct im_written {
     uint64_t number;           /* it has taken the messages up to this one */
     uint64_t mark, mark_bytes; /* and those up to mark, once it has taken so many bytes; 0: none */
     uint64_t missed_ms;        /* when the newest message was stored that it did not take in time */
+    uint64_t unacked_ms;       /* likewise for one that it did not acknowledge */
+    uint64_t relied_ms[IM_AWAY_EVENTS]; /* and for one that the event has counted as delivered */
     bool asked;                /* the answer is under way */
     bool behind;               /* output was waiting at the last answer */
 };
@@ -241,6 +249,12 @@ struct im_slot {
     bool holders_known;        /* their rows were read */
     struct wk_list comers;     /* logins that wait for the row of their node */
     struct wk_list missed;     /* calls of IM_MISSED that wait until all clients are closed */
+    struct wk_list lockouts;   /* answers that wait for a lease to end (user/lease.c) */
+    uint64_t inherited_lease_ms; /* the leases of earlier leaders end by then */
+    struct {                   /* push/unacked_rows.c */
+        struct wk_list calls;  /* of IM_UNACKED_ADD, until the timer fires */
+        struct wk_timer timer;
+    } unacked;
     struct wk_timer gather;    /* looks at the holders */
     uint32_t unsettled;        /* parcels that not all clients of the slot have for sure (post.c) */
     struct wk_list kept;       /* messages that clients may lack, whoever leads (deliver/kept.c) */
@@ -420,6 +434,7 @@ struct im {
     _Atomic uint32_t questions[WK_CLASSES];      /* put to the data source, under a quota */
     _Atomic uint32_t unwritten_rows[WK_CLASSES]; /* members that are being put on record */
     _Atomic uint64_t login_bytes;   /* of logins under way, also of clients that have gone */
+    _Atomic uint64_t report_bytes;  /* of reports of unacknowledged messages (owner/report.c) */
     _Atomic uint64_t backlog_bytes; /* of messages in heavy deliveries */
     _Atomic uint64_t held_bytes; /* of those that clients elsewhere may lack (post.c) */
     struct wk_bucket member_bytes[IM_MEMBER_CELLS]; /* message/budget.c, by a hash of the uid */

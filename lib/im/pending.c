@@ -170,12 +170,19 @@ static int pending_add_message(struct wk_store *st, uint32_t slot, enum im_pendi
     if (what == IM_PENDING_OFFLINE && im_queued_receivers_take(&to, &c)) {
         h.bits = to.bits & IM_SEND_LIST;
         h.uids = to.uids;
+        if (to.bits & IM_QUEUED_UNACKED) { /* as im_offline_again reads it */
+            wk_buf_u8(&send, IM_QUEUED_UNACKED);
+            wk_buf_str(&send, to.uids);
+            h.uids = WK_LIT("");
+        }
     }
     if (!c.bad && im_channel_key_fits(&key))
         rc = wk_message_get(st, slot, &key, m.seq, &row);
     if (rc == WKIM_OK && what == IM_PENDING_OFFLINE &&
         wk_record_decode(&r, wk_buf_slice(&row)) == WKIM_OK)
         im_send_encode(&send, &h, &r);
+    else
+        send.n = 0;
     if (rc == WKIM_OK || rc == WKIM_ENOTFOUND) {
         wk_buf_u64(out, id);
         wk_buf_str(out, wk_buf_slice(what == IM_PENDING_OFFLINE ? &send : &row));

@@ -21,7 +21,7 @@ IM_REQUEST(im_registration, IM_REGISTRATION_FIELDS)
 IM_REQUEST(im_unregister, IM_UNREGISTER_FIELDS)
 
 /* only: devices of an earlier answer, to check them again; empty: those of all recipients.
- * Without `only`, this is also a row of the push queue. */
+ * This is also a row of the push queue, where `only` names devices that did not acknowledge. */
 #define IM_PUSH_SELECT_FIELDS(X) X(key, key) X(u64, seq) X(bytes, only)
 IM_REQUEST(im_push_select, IM_PUSH_SELECT_FIELDS)
 /* id: of the row, and so of the message's delivery.  record: the message as this leader stored it,

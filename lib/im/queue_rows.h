@@ -9,10 +9,13 @@
     X(u8, kind) X(u8, bits) X(u8, type) X(str, id) X(u64, read_seq) X(u64, now_ms)
 IM_REQUEST(im_outbox_head, IM_OUTBOX_HEAD_FIELDS)
 
-/* A row of msg.notify, msg.stream or msg.push.  The last is also used as an im_push_select. */
+/* A row of msg.notify, msg.stream or msg.push.  The last is also used as an im_push_select, and
+ * from level 10 it may have that request's `only`. */
 #define IM_QUEUED_MESSAGE_FIELDS(X) X(u8, type) X(str, id) X(u64, seq)
 IM_REQUEST(im_queued_message, IM_QUEUED_MESSAGE_FIELDS)
-/* In a row of msg.offline, this follows the message.  The fields are those of im_send_head. */
+/* In a row of msg.offline, this follows the message.  The fields are those of im_send_head,
+ * except with this bit of level 10: then `uids` are the users who have not acknowledged it. */
+#define IM_QUEUED_UNACKED 128
 #define IM_QUEUED_RECEIVERS_FIELDS(X) X(u8, bits) X(bytes, uids)
 IM_REQUEST(im_queued_receivers, IM_QUEUED_RECEIVERS_FIELDS)
 /* A row of user.onlinestatus or of a group's change.  hook/body.c reads it too. */

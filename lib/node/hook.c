@@ -339,6 +339,7 @@ static void hook_on_offline(void *user, uint32_t slot, const struct im_offline_l
                                    .message = l->blob,
                                    .record = l->record,
                                    .list = l->named,
+                                   .unacked = l->unacked,
                                    .uids = l->uids};
 
     for (int to = 0; to < TO_PUSH; to++) {
@@ -444,6 +445,7 @@ static int hook_setup_events(struct wkim_node *n, struct im_options *o, struct w
     o->lists_sender = wk_compat(n->cfg, WK_COMPAT_ANY_DEVICE_ONLINE);
     o->any_device_counts |= o->lists_sender;
     o->only_masters_count = wk_preset(n->cfg, WK_PRESET_WUKONGIM2);
+    o->connected_is_online = o->only_masters_count || o->lists_sender;
     return WKIM_OK;
 }
 

@@ -24,12 +24,18 @@ static bool rows_have_copies(int event)
 void wk_node_hook_rows_add(struct wk_node_hook_machine *h, uint32_t slot, uint64_t id,
                            const struct wk_record *message)
 {
+    if (!message) { /* The copies must have no gap, so they begin anew after this row. */
+        wk_fresh_add(&h->fresh[slot], &h->fresh_bytes, id, WK_LIT(""));
+        return;
+    }
     const struct im_push_select row = { .key = { message->channel_type, message->channel_id },
                                         .seq = message->message_seq };
     struct wk_buf value = WK_BUF_INIT;
 
-    if (h->push)
+    if (h->push) {
         im_push_select_encode(&value, &row);
+        wk_buf_u8(&value, 0); /* No list of devices begins with this byte. */
+    }
     if (wk_record_size(message) <= (h->push ? PUSH_RECORD_BYTES : WK_FRESH_SLOT_BYTES))
         wk_record_encode(&value, message);
     wk_fresh_add(&h->fresh[slot], &h->fresh_bytes, id,

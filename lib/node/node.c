@@ -390,6 +390,7 @@ static int node_make_im(struct wkim_node *n, wkim_error *err)
         .node_id = n->set.node_id,
         .log = &n->log,
         .clock = n->clock,
+        .boot_ms = n->world ? NULL : wk_boot_ms,
         .level = &n->level,
         .token_auth = n->set.token_auth,
         .allowlist_off_of_person = wkim_config_int(n->cfg, "whitelistOffOfPerson"),

@@ -381,10 +381,10 @@ class Webhook(unittest.TestCase):
 class Offline(srv.Running, unittest.TestCase):
     """Whom msg.offline names on a single node."""
 
-    def start(self, *members):
+    def start(self, *members, **options):
         self.hook = Pushed(self)
         self.server = self.serve({"webhook": {"httpAddr": self.hook.url, "focusEvents": ["msg.offline"]},
-                                  "tokenAuthOn": True, "cluster": {"slotCount": 4}, "managerToken": "manager-token"},
+                                  "tokenAuthOn": True, "cluster": {"slotCount": 4}, "managerToken": "manager-token", **options},
                                  token="manager-token")
         self.ann = User(self.server, "ann")
         self.ann.ok("/channel", subscribers=["ann", *members])
@@ -392,7 +392,8 @@ class Offline(srv.Running, unittest.TestCase):
             self.ann.ok("/user/token", uid=uid, token="token", device_flag=0, device_level=1)
 
     def test_a_client_that_does_not_read_is_named_in_order(self):
-        self.start("tcp", "ws", "reader", "away")
+        """Without repeats, the messages that the sockets took get no later events, however long the test takes."""
+        self.start("tcp", "ws", "reader", "away", messageRetry={"on": False})
         self.addCleanup(wkproto.login(self.server.tcp, "reader", flag=0, token="token").close)
         clients = {uid: Stalled(self, self.server, uid, uid == "ws", "token") for uid in ("tcp", "ws")}
         sent = fill_sockets(self.ann)

@@ -2,7 +2,6 @@
 import base64
 import contextlib
 import dataclasses
-import functools
 import hmac
 import http.client
 import itertools
@@ -81,7 +80,6 @@ class Model:
         self.direct: list[Message] = []
         self.banned: set[str] = set()
         self.devices: list[Device] = []
-        self.unsettled: dict[str, set[str]] = {uid: set() for uid in USERS}    # the words sent to a user that a failover may repeat
 
     def readable(self, uid: str) -> list[Message]:
         return [*(m for group in self.groups.values() if group.admits(uid) for m in group.messages),
@@ -101,20 +99,9 @@ class Model:
             if self.may_call(device):
                 device.may_get |= self.words(device.uid)
 
-    def note_sent(self, message: Message) -> None:
-        self.note_rights()
-        for uid in USERS:
-            self.unsettled[uid] |= self.words(uid) & {message.word}
-
-    def overdue(self, uid: str) -> set[str]:
-        """The unsettled words that the user can no longer read.  A message that has been removed is never repeated."""
-        stored = [*self.direct, *(m for group in self.groups.values() for m in group.messages)]
-        return (self.unsettled[uid] & {m.word for m in stored}) - self.words(uid)
-
     def note_connection(self, device: Device) -> None:
-        """A new connection inherits nothing from the last one.  But a failover repeats the unsettled messages to the
-        recipients that they had, on any connection."""
-        device.may_get = self.words(device.uid) | self.overdue(device.uid) if self.may_call(device) else set()
+        """A new connection inherits nothing from the last one."""
+        device.may_get = self.words(device.uid) if self.may_call(device) else set()
 
     def sign_out(self, uid: str, flag: int | None) -> None:
         for device in (d for d in self.devices if d.uid == uid):
@@ -124,7 +111,6 @@ class Model:
     def erase(self, uid: str) -> None:
         """A ban and the entries of deny lists outlast it."""
         self.sign_out(uid, None)
-        self.unsettled[uid] = set()
         for group in self.groups.values():
             group.members.discard(uid)
             group.messages = [m for m in group.messages if m.author != uid]
@@ -164,10 +150,6 @@ def new_jwt(uid: str) -> str:
     return signed + "." + base64url(hmac.digest(SECRET.encode(), signed.encode(), "sha256"))
 
 
-def is_settled(node: srv.Server) -> bool:
-    return "\nwkim_delivery_unsettled_messages 0\n" in node.call("GET", "/metrics", port="manager")[1]
-
-
 class LockedOut(unittest.TestCase):
     def setUp(self) -> None:
         self.random, self.model, self.counter = random.Random(SEED), Model(), itertools.count(1)
@@ -176,7 +158,6 @@ class LockedOut(unittest.TestCase):
         self.tokens: dict[tuple[str, int], str] = {}
         self.last_seq: dict[tuple[str, bool], int] = {}
         self.outlets: set[str] = set()          # those that have shown something
-        self.in_outage = False                  # from a kill until that node serves again
         self.pushed, self.pushes_checked = Pushed(self), 0
         self.cluster = Cluster({**OPTIONS, "push": {"httpAddr": self.pushed.url}}, token=TOKEN)
         self.addCleanup(self.cluster.close)
@@ -309,7 +290,7 @@ class LockedOut(unittest.TestCase):
     def send(self, author: str, channel: dict[str, Any], messages: list[Message], readers: set[str]) -> None:
         message = Message(f"word{next(self.counter)}x", author, self.random.random() < 0.15, readers)
         messages.append(message)
-        self.model.note_sent(message)
+        self.model.note_rights()
         payload = base64.b64encode(json.dumps({"type": 1, "content": f"all {message.word}"}).encode()).decode()
         seq = self.change("/message/send", **channel, from_uid=author, payload=payload, client_msg_no=f"no{next(self.counter)}",
                           header={"red_dot": 1, "sync_once": int(message.is_command)}, wait=1)["data"]["message_seq"]
@@ -340,19 +321,10 @@ class LockedOut(unittest.TestCase):
             return 503, None
         return status, answer
 
-    def await_settlement(self) -> None:
-        """Afterwards no earlier message is repeated, whichever node fails.  All nodes must run."""
-        for node in self.cluster.nodes:
-            srv.wait_for(functools.partial(is_settled, node), 120, "the deliveries to be settled")
-        self.model.unsettled = {uid: set() for uid in USERS}
-
     def try_connecting(self, device: Device, flag: int) -> None:
-        """While all nodes run, a new connection has no excuse for a message that its user can no longer read."""
         if device.client and not device.client.closed.is_set():
             return
         self.check_connection(device)
-        if not self.in_outage and self.model.may_call(device) and self.model.overdue(device.uid):
-            self.await_settlement()
         self.model.note_connection(device)
         with contextlib.suppress(OSError):
             device.client = wkproto.Client(self.node().tcp, device.uid, flag=flag, device=device.name, token=device.token)
@@ -415,25 +387,20 @@ class LockedOut(unittest.TestCase):
             self.check_deliveries()
 
     def play_round(self) -> None:
-        """A node is killed during one of the changes, and is away for the next few.  Only the messages since the
-        change before can be unsettled then."""
+        """A node is killed during one of the changes, and is away for the next few."""
         deck = [self.replace_group, self.replace_group, self.delete_group, self.create_group, self.undelete_group, self.join_or_leave,
                 self.deny_or_admit, self.ban_or_unban, self.sign_in, self.sign_out, self.erase] * 2
         deck = [action for action in self.random.sample(deck, len(deck)) if action.__name__ not in WITHOUT]
         victim, at = self.random.choice(self.cluster.nodes), self.random.randrange(len(deck) - 6)
         killer = threading.Timer(self.random.uniform(0, 0.01), victim.kill)
         for number, action in enumerate(deck):
-            if number == max(at - 1, 0):
-                self.await_settlement()
             if number == at:
-                self.in_outage = True
                 self.log.append(f"kill node {self.cluster.nodes.index(victim)}")
                 killer.start()
             if number == at + 6:
                 killer.join()
                 self.log.append("start it again")
                 victim.start(120)
-                self.in_outage = False
             self.step(action)
         for uid in USERS:
             self.check_user(uid)

@@ -42,6 +42,7 @@ void commands_file_end(struct commands *c, struct wk_buf *out);
 void commands_file_steps(struct commands *c, struct wk_buf *out);
 /* commands_streams.c */
 void commands_remind_period(struct commands *c, struct wk_buf *out);
+void commands_unacked(struct commands *c, struct wk_buf *out);
 void commands_remind_put(struct commands *c, struct wk_buf *out);
 void commands_stream_open(struct commands *c, struct wk_buf *out);
 void commands_stream_end(struct commands *c, struct wk_buf *out);

@@ -1,6 +1,7 @@
-/* The commands of reminders.  Few values, so that they meet each other's rows. */
+/* The commands of reminders and of missed messages.  Few values, so that their rows meet. */
 #include "commands.h"
 #include "im/remind_requests.h"
+#include "im/unacked_requests.h"
 
 #define GROUP ((struct wk_channel_key){ WKIM_CHANNEL_GROUP, WK_LIT("g0") })
 
@@ -23,4 +24,14 @@ void commands_remind_put(struct commands *c, struct wk_buf *out)
 
     im_remind_put_encode(out, &(struct im_remind_put){ .previous_seq = commands_roll(c, 3) });
     im_reminder_encode(out, &reminder);
+}
+
+void commands_unacked(struct commands *c, struct wk_buf *out)
+{
+    struct im_unacked missed = { .key = GROUP };
+
+    missed.seq = commands_roll(c, 3);
+    missed.uids = commands_roll(c, 2) ? WK_LIT("\2u0") : WK_LIT("");
+    missed.devices = commands_roll(c, 2) ? WK_LIT("\5\2u0\1d") : WK_LIT("");
+    im_unacked_encode(out, &missed);
 }

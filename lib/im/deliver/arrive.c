@@ -1,4 +1,5 @@
 /* A parcel comes from another node, or from this one. */
+#include "im/cutoff.h"
 #include "im/line.h"
 #include "im/deliver/mirror.h"
 
@@ -30,7 +31,7 @@ static void arrive_answer(struct im_report *r)
 struct arrived {
     uint8_t bits;
     uint32_t from;
-    uint64_t id;
+    uint64_t id, age_us;
     wkim_slice slots, members, bytes;
 };
 
@@ -39,6 +40,7 @@ static bool arrive_decode(struct arrived *a, struct wk_cursor *c)
     *a = (struct arrived){ .bits = wk_cursor_u8(c) };
     a->from = wk_cursor_u32(c);
     a->id = wk_cursor_u64(c);
+    a->age_us = a->bits & IM_DELIVER_REPEAT ? wk_cursor_u64(c) : 0;
     a->slots = wk_cursor_str(c);
     a->members = wk_cursor_str(c);
     a->bytes = wk_cursor_rest(c);
@@ -85,6 +87,8 @@ static int arrive_make_parcel(struct im *im, struct im_parcel **out, const struc
     p->quiet = a->bits & IM_DELIVER_QUIET;
     p->from = a->from;
     p->id = a->id;
+    p->repeated = a->bits & IM_DELIVER_REPEAT;
+    p->cutoff = p->id ? im_cutoff_ago(im, a->age_us) : IM_CUTOFF_ALL;
     *out = p;
     return WKIM_OK;
 }
@@ -157,12 +161,13 @@ enum wk_call_result im_deliver_handle(struct im *im, struct wk_call *c)
 
 /* ---- IM_PUSH: for clients of this node that the leader of their slots names ------------------ */
 
-static int arrive_make_pushed(struct im_parcel **out, const struct wk_call *c,
+static int arrive_make_pushed(const struct im *im, struct im_parcel **out, const struct wk_call *c,
                               struct wk_cursor *cur, bool *walked)
 {
     const uint32_t from = wk_cursor_u32(cur);
     const uint64_t id = wk_cursor_u64(cur);
     const uint8_t bits = wk_cursor_u8(cur);
+    const uint64_t age_us = bits & IM_PUSH_REPEAT ? wk_cursor_u64(cur) : 0;
     const wkim_slice slots = wk_cursor_str(cur), conns = wk_cursor_str(cur);
     const wkim_slice bytes = wk_cursor_rest(cur);
     const int rc = cur->bad || conns.n % IM_PUSHED_CONN_BYTES
@@ -174,6 +179,8 @@ static int arrive_make_pushed(struct im_parcel **out, const struct wk_call *c,
     struct im_parcel *p = *out;
     p->from = from;
     p->id = id;
+    p->repeated = bits & IM_PUSH_REPEAT;
+    p->cutoff = p->repeated ? im_cutoff_ago(im, age_us) : IM_CUTOFF_ALL;
     p->is_pushed = true;
     p->slots = slots;
     p->conns = conns;
@@ -224,7 +231,7 @@ enum wk_call_result im_push_handle(struct im *im, struct wk_call *c)
         c->code = cur.bad ? WKIM_EPROTO : WKIM_EAGAIN;
         return WK_CALL_DONE;
     }
-    c->code = arrive_make_pushed(&p, c, &cur, &walked);
+    c->code = arrive_make_pushed(im, &p, c, &cur, &walked);
     if (c->code == WKIM_OK)
         c->code = arrive_start_push(im, c, p, walked, &waits);
     im_parcel_unref(p);

@@ -120,7 +120,8 @@ static uint64_t away_latest_login_ms(const struct im_walk *w, uint32_t slot)
 {
     const uint64_t stored_ms = w->parcel->record.timestamp_ms;
     const bool repeated =
-        w->parcel->quiet || w->logins_unknown || away_part_is(w, slot, IM_SLOT_HAD);
+        w->parcel->quiet || w->parcel->repeated || w->logins_unknown ||
+        away_part_is(w, slot, IM_SLOT_HAD);
 
     return repeated && stored_ms < w->ended_wall_ms ? stored_ms : w->ended_wall_ms;
 }
@@ -144,8 +145,12 @@ static bool away_decide_user(const struct review *r, const struct im_walk *w, wk
             continue;
         const enum im_receipt receipt = away_receipt(r, w, slot, l);
         pending |= receipt == IM_RECEIPT_PENDING;
-        online |= receipt == IM_RECEIPT_WRITTEN && im_report_counts_login(w->im, l) &&
-                  away_login_ms(r, l) <= away_latest_login_ms(w, slot);
+        if (receipt == IM_RECEIPT_WRITTEN && im_report_counts_login(w->im, l) &&
+            away_login_ms(r, l) <= away_latest_login_ms(w, slot) &&
+            (l->written.unacked_ms < stored_ms || w->im->opt.connected_is_online)) {
+            online = true;
+            im_written_rely(l, IM_AWAY_OFFLINE, stored_ms);
+        }
         if (receipt == IM_RECEIPT_MISSED && l->written.missed_ms < stored_ms)
             l->written.missed_ms = stored_ms;
     }

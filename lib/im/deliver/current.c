@@ -59,6 +59,8 @@ static int current_copy(const struct im_parcel *p, wkim_slice send, struct im_pa
     now->members = p->members ? im_members_ref(p->members) : NULL;
     now->stored_us = p->stored_us;
     now->id = p->id;
+    now->cutoff = p->cutoff;
+    now->repeated = p->repeated;
     *out = now;
     return WKIM_OK;
 }

@@ -16,6 +16,9 @@ struct im_members *im_source_receivers(struct im_slot *is, struct im_channel *ch
 /* offline.c */
 /* There is no list: the message has no receivers, or (lost) there was no memory for it. */
 void im_offline_none(struct im_slot *is, const struct im_offline_row *row, bool lost);
+/* The list of a row that names who has not acknowledged the message, which is a stored record. */
+void im_offline_unacked(struct im_slot *is, const struct im_offline_row *row, wkim_slice message,
+                        bool named, wkim_slice uids);
 /* fanout.c */
 /* How many get a message, as far as is known before the list is read.  told: the members as the
  * data source says; NULL: those that are stored. */

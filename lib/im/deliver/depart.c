@@ -1,6 +1,8 @@
 /* The request of an IM_DELIVER, as arrive.c reads it. */
 #include "im/deliver/window.h"
 #include "base/hash.h"
+#include "im/cutoff.h"
+#include "im/level.h"
 
 #define REQUEST_KEPT_BYTES 65536 /* of the scratch memory for requests */
 
@@ -59,6 +61,8 @@ struct wk_blob *im_depart_encode(struct im_window *w, const struct part *p)
     const struct im_sent *s = p->sent;
     const struct im_parcel *parcel = s->parcel;
     struct wk_buf *b = &w->request, *slots = &w->request_slots;
+    const bool repeats =
+        (parcel->repeated || s->resent) && parcel->id && im_level(w->im) >= WK_LEVEL_10;
 
     wk_buf_clear(b);
     wk_buf_clear(slots);
@@ -66,9 +70,12 @@ struct wk_blob *im_depart_encode(struct im_window *w, const struct part *p)
     wk_buf_u8(b, (uint8_t)((parcel->is_event ? IM_DELIVER_EVENT : 0) |
                            (parcel->quiet ? IM_DELIVER_QUIET : 0) |
                            (im_parcel_is_long(parcel) ? IM_DELIVER_LONG : 0) |
+                           (repeats ? IM_DELIVER_REPEAT : 0) |
                            (s->asks && !s->told ? IM_DELIVER_AWAY : 0)));
     wk_buf_u32(b, s->slot);
     wk_buf_u64(b, s->is ? parcel->id : 0);
+    if (repeats)
+        wk_buf_u64(b, im_cutoff_age_us(w->im, parcel->cutoff));
     for (uint32_t i = 0; i < p->n; i++) {
         wk_buf_u32(slots, p->slots[i].slot);
         wk_buf_u64(slots, p->slots[i].route);

@@ -1,9 +1,11 @@
 /* Who gets a message or an event, and the way to them. */
 #include "im/deliver/internal.h"
 #include "im/channel/channel.h"
+#include "im/cutoff.h"
 #include "im/deliver/live.h"
 #include "im/deliver/pace.h"
 #include "im/deliver/tap.h"
+#include "im/queue_rows.h"
 
 uint64_t im_fanout_size(const struct im_channel *ch, const struct im_members *told)
 {
@@ -116,6 +118,9 @@ uint64_t im_fanout(struct im_slot *is, struct im_channel *ch, struct im_members 
     p->stored_us = wk_slot_shard(is->slot)->now_us;
     p->quiet = quiet;
     p->id = quiet ? 0 : row->id;
+    p->repeated = row->repeat_cutoff != 0;
+    if (p->id && !is->im->alone)
+        p->cutoff = p->repeated ? row->repeat_cutoff : im_cutoff_now(is->im);
     if (fanout_find_members(is, ch, subscribers, p) != WKIM_OK ||
         (quiet && fanout_drop_later_members(is, ch, p) != WKIM_OK) ||
         im_receivers_drop_customer(is, ch, h, &p) != WKIM_OK) {
@@ -213,10 +218,30 @@ void im_fanout_paced_event(struct im_slot *is, uint8_t type, wkim_slice stored_i
     fanout_event(is, type, stored_id, only, e, true);
 }
 
+/* Its users are known, so nobody is looked up. */
+static void fanout_list_unacked(struct im_slot *is, const struct im_offline_row *row,
+                                wkim_slice value)
+{
+    struct wk_cursor c = wk_cursor(wk_slice(value.p + 1, value.n - 1));
+    const wkim_slice uids = wk_cursor_str(&c);
+    struct im_send_head h;
+
+    if (im_send_decode(&h, wk_cursor_rest(&c)) == WKIM_OK)
+        im_offline_unacked(is, row, h.record, h.bits & IM_SEND_LIST, uids);
+    else
+        im_offline_none(is, row, false);
+}
+
 int im_offline_again(struct im *im, uint32_t slot, const struct im_offline_row *row,
                      wkim_slice value, uint64_t *members)
 {
     struct im_slot *is = im_slot_of(wk_cluster_slot(im->opt.cluster, slot));
+
+    *members = 0;
+    if (value.n && value.p[0] == IM_QUEUED_UNACKED) {
+        fanout_list_unacked(is, row, value);
+        return WKIM_OK;
+    }
     struct wk_blob *blob = wk_blob_copy(value.p, value.n);
     struct im_send_head h;
     struct wk_record r;
@@ -224,7 +249,6 @@ int im_offline_again(struct im *im, uint32_t slot, const struct im_offline_row *
     struct im_channel *ch;
     int rc = blob ? WKIM_OK : WKIM_ENOMEM;
 
-    *members = 0;
     if (rc == WKIM_OK && im_send_read(&h, &r, &id, wk_blob_slice(blob)) != WKIM_OK)
         rc = WKIM_ECORRUPT;
     if (rc == WKIM_OK)

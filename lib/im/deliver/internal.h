@@ -42,6 +42,8 @@ struct im_parcel {
     struct wk_blob *also;    /* counted; holds uids that are not in blob */
     uint32_t from;           /* with other nodes: slot of the channel, */
     uint64_t id;             /* and the message there, 0: it is sent once */
+    uint64_t cutoff;         /* it was stored by then (im/cutoff.h) */
+    bool repeated;           /* connections that were let in after that do not get it */
     bool is_pushed;          /* it came by IM_PUSH, and only these get it; held by `also`: */
     wkim_slice slots, conns; /* repeated u32 slot, u64 login_no; repeated u32 slot, u64 conn */
     bool is_live;            /* it came by IM_LIVE_COPY, and the channel's viewers get it */
@@ -64,6 +66,10 @@ int im_parcel_from_bytes(struct im_parcel **out, wkim_slice bytes, bool is_event
 struct im_push im_parcel_push(const struct im_parcel *p, wkim_slice uid); /* as uid gets it */
 /* It is the sender that is logged in there. */
 bool im_parcel_skips(const struct im_parcel *p, wkim_slice uid, uint64_t conn, wkim_slice device);
+static inline bool im_parcel_predates(const struct im_parcel *p, const struct im_conn *c)
+{
+    return p->repeated && (!c->online || c->login_us > p->cutoff);
+}
 /* Receivers in one slot; those who are not online may be left out. */
 void im_parcel_each(const struct im_parcel *p, const struct im_slot *is,
                     void (*each)(void *arg, wkim_slice uid), void *arg);
@@ -90,8 +96,6 @@ struct im_report *im_report_new(struct im *im, struct wk_shard *home, struct im_
 void im_report_free(struct im_report *r);
 /* u: the user's logins; NULL: there are none.  @the shard */
 void im_report_note(struct im_report *r, uint32_t shard, wkim_slice uid, const struct im_user *u);
-/* Whether this login keeps its user out of msg.offline. */
-bool im_report_counts_login(const struct im *im, const struct im_login *l);
 void im_report_done(struct im_report *r);
 void im_report_skipped(struct im_report *r, uint32_t shard); /* the shard had no memory to look */
 
@@ -229,7 +233,8 @@ bool im_post_leaves_out(struct im *im, const struct wk_shard *s, const struct im
 
 enum im_push_bits {
     IM_PUSH_EVENT = 1,
-    IM_PUSH_WALKED = 2 /* it is answered when the connections have it */
+    IM_PUSH_WALKED = 2, /* it is answered when the connections have it */
+    IM_PUSH_REPEAT = 4  /* from level 10: it has the message's age */
 };
 
 /* away.c: who has missed a stored message.  @shard of the walk */
@@ -252,7 +257,8 @@ enum im_deliver_bits {
     IM_DELIVER_EVENT = 1, /* the bytes are of im_event_push_encode */
     IM_DELIVER_QUIET = 2, /* nothing is pushed */
     IM_DELIVER_AWAY = 4,  /* who is away is wanted */
-    IM_DELIVER_LONG = 8   /* the members come as mirror.h says */
+    IM_DELIVER_LONG = 8,  /* the members come as mirror.h says */
+    IM_DELIVER_REPEAT = 16 /* from level 10: it has the message's age */
 };
 
 /* receivers.c */

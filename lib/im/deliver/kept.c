@@ -81,6 +81,7 @@ void im_kept_add(struct im_slot *is, uint64_t id, struct wk_blob *blob)
         return;
     }
     k->id = id;
+    k->cutoff = im_cutoff_now(is->im);
     k->blob = wk_blob_ref(blob);
     wk_list_push(&is->kept, &k->link);
     wk_count(&is->count->unsettled, 1);
@@ -214,8 +215,8 @@ static void kept_deliver(struct im_slot *is, const struct kept *k)
     if (rc != WKIM_OK || im_channel_get(is, r.channel_type, id.base, &ch) != WKIM_OK)
         im_window_missed(is, IM_CUTOFF_ALL);
     else if (!r.revoker.n)
-        im_fanout(is, ch, k->members, send, &h, &id, &(struct im_offline_row){ .id = k->id },
-                  false);
+        im_fanout(is, ch, k->members, send, &h, &id,
+                  &(struct im_offline_row){ .id = k->id, .repeat_cutoff = k->cutoff }, false);
     wk_blob_unref(send);
 }
 

@@ -86,6 +86,21 @@ void im_offline_tell(const struct im *im, uint32_t slot, const struct im_parcel 
     offline_tell(im, slot, &l);
 }
 
+void im_offline_unacked(struct im_slot *is, const struct im_offline_row *row, wkim_slice message,
+                        bool named, wkim_slice uids)
+{
+    struct wk_blob *blob = wk_blob_copy(message.p, message.n);
+    struct wk_record record;
+
+    if (blob && wk_record_decode(&record, wk_blob_slice(blob)) == WKIM_OK)
+        offline_tell(is->im, wk_slot_id(is->slot),
+                     &(struct im_offline_list){ .row = *row, .blob = blob, .record = &record,
+                                                .named = named, .unacked = true, .uids = uids });
+    else
+        im_offline_none(is, row, !blob);
+    wk_blob_unref(blob);
+}
+
 static void offline_end(struct im_report *r)
 {
     struct wk_buf all = WK_BUF_INIT;

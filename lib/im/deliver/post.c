@@ -6,6 +6,8 @@
  * settles all that waits. */
 #include "im/deliver/post.h"
 #include "base/cores.h"
+#include "im/cutoff.h"
+#include "im/level.h"
 #include "im/owner/owner.h"
 #include "im/user/user.h"
 
@@ -108,6 +110,7 @@ static void post_send(struct im_posts *ps, const struct im_walk *w, uint16_t nod
 {
     struct push *p = wk_calloc(1, sizeof(*p));
     struct wk_buf *b = &ps->request;
+    const bool repeats = (only || w->parcel->repeated) && im_level(ps->im) >= WK_LEVEL_10;
 
     post_follow_link(ps, node);
     const uint64_t row = ps->lines[node].row;
@@ -115,7 +118,9 @@ static void post_send(struct im_posts *ps, const struct im_walk *w, uint16_t nod
     im_line_put(b, &ps->lines[node]);
     wk_buf_u32(b, w->parcel->from);
     wk_buf_u64(b, w->parcel->id);
-    wk_buf_u8(b, post_bits(w));
+    wk_buf_u8(b, (uint8_t)(post_bits(w) | (repeats ? IM_PUSH_REPEAT : 0)));
+    if (repeats)
+        wk_buf_u64(b, im_cutoff_age_us(ps->im, w->parcel->cutoff));
     post_put_slots(ps, w, node, only);
     wk_buf_str(b, wk_buf_slice(conns));
     wk_buf_bytes(b, w->parcel->blob->p, w->parcel->blob->n);

@@ -44,7 +44,7 @@ bool im_pushed_give(const struct im_walk *w, size_t i, struct im_conn **found)
         return false;
     if (p->is_event) {
         to->ops->event(to, &p->event);
-    } else if (!im_parcel_skips(p, to->uid, conn, to->device_id)) {
+    } else if (!im_parcel_skips(p, to->uid, conn, to->device_id) && !im_parcel_predates(p, to)) {
         const struct im_push push = im_walk_push(w, to->uid);
         to->ops->push(to, &push);
     }

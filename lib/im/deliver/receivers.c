@@ -120,6 +120,8 @@ static int receivers_list_members(const struct im_send_head *h, struct im_parcel
         listed->stored_us = (*p)->stored_us;
         listed->quiet = (*p)->quiet;
         listed->id = (*p)->id;
+        listed->cutoff = (*p)->cutoff;
+        listed->repeated = (*p)->repeated;
         im_parcel_unref(*p);
         *p = listed;
     }

@@ -112,7 +112,7 @@ static void walk_push_message(struct wk_shard *s, struct im_walk *w, struct walk
         } else if (!had && !skips) {
             if (!to->conn || to->conn->conn != l->conn)
                 to->conn = im_owner_find(w->im, slot, l->conn);
-            if (to->conn)
+            if (to->conn && !im_parcel_predates(p, to->conn))
                 to->conn->ops->push(to->conn, &push);
             w->pushed++;
         }

@@ -10,6 +10,7 @@ struct kept {
     struct wk_list link;   /* im_slot.kept */
     uint64_t id;
     struct wk_blob *blob;  /* of im_send_encode, with the number of the message */
+    uint64_t cutoff;       /* when this replica applied it (im/cutoff.h) */
     uint64_t channel;      /* kept_channel_sum; 0: nobody has asked yet */
     struct im_members *members; /* counted: the subscribers at its time; NULL: they are the same */
     size_t members_bytes;  /* what holding them costs, with one of the messages that share them */

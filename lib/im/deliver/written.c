@@ -154,9 +154,14 @@ enum im_receipt im_written_look(struct im_slot *is, struct im_login *l, uint64_t
 enum im_receipt im_written_receipt(struct im_slot *is, struct im_login *l, uint64_t stored_ms,
                                    bool answered)
 {
-    if (l->kicked || !im_login_is_awaited(l) || l->written.missed_ms >= stored_ms)
+    enum im_receipt receipt = answered ? IM_RECEIPT_WRITTEN : IM_RECEIPT_PENDING;
+
+    if (l->kicked || !im_login_is_awaited(l) || l->written.missed_ms >= stored_ms ||
+        l->written.unacked_ms >= stored_ms)
         return IM_RECEIPT_MISSED;
     if (is->im->alone && !l->coming)
-        return im_written_look(is, l, stored_ms);
-    return answered ? IM_RECEIPT_WRITTEN : IM_RECEIPT_PENDING;
+        receipt = im_written_look(is, l, stored_ms);
+    if (receipt == IM_RECEIPT_WRITTEN)
+        im_written_rely(l, IM_AWAY_PUSH, stored_ms);
+    return receipt;
 }

@@ -20,6 +20,16 @@ static inline bool im_login_is_awaited(const struct im_login *l)
     return im_login_is_reachable(l) || l->admitted_ms > l->holder->silent_ms;
 }
 
+/* The event tells nobody of the message because of this login (push/unacked_check.c). */
+static inline void im_written_rely(struct im_login *l, enum im_away_event event, uint64_t stored_ms)
+{
+    if (l->written.relied_ms[event] < stored_ms)
+        l->written.relied_ms[event] = stored_ms;
+}
+
+/* Whether this login keeps its user out of msg.offline. */
+bool im_report_counts_login(const struct im *im, const struct im_login *l);
+
 /* For a message that was stored at stored_ms and is marked for msg.push.  answered: the slot has
  * answered its IM_DELIVER. */
 enum im_receipt im_written_receipt(struct im_slot *is, struct im_login *l, uint64_t stored_ms,

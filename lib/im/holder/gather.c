@@ -4,6 +4,7 @@
 #include "cluster/prefetch.h"
 #include "im/cutoff.h"
 #include "im/deliver/deliver.h"
+#include "im/level.h"
 #include "im/owner/owner.h"
 #include "im/user/user.h"
 
@@ -41,6 +42,19 @@ static void gather_compared(struct im_slot *is, struct im_holder *h, bool same)
         gather_is_whole(is, h);
     else if (!h->unlisted)
         h->next_ms = wk_slot_shard(is->slot)->now_ms + LOOK_MS;
+}
+
+/* The node is told again what it has missed, which may fail again at once. */
+static int gather_listed(struct im_slot *is, struct im_holder *h, const struct question *q)
+{
+    const bool was_untold = h->untold;
+
+    h->untold = false;
+    h->telling++; /* Nothing counts as confirmed half-way through the list. */
+    const int rc = im_logins_heard(is, h, q->login_no, wk_buf_slice(&q->call.out));
+    h->telling--;
+    h->untold |= was_untold && rc != WKIM_OK;
+    return rc;
 }
 
 /* Whoever waits until all clients are closed hears of it. */
@@ -123,7 +137,7 @@ static void gather_answered(struct wk_call *c)
     if (h) {
         h->asked = false;
         if (code == WKIM_OK && c->number[0] == IM_GATHER_LIST)
-            code = im_logins_heard(is, h, q->login_no, wk_buf_slice(&c->out));
+            code = gather_listed(is, h, q);
         if (code != WKIM_OK)
             im_holder_fails(h, wk_slot_shard(is->slot)->now_ms);
         else if (c->number[0] == IM_GATHER_CLOSE)
@@ -133,6 +147,7 @@ static void gather_answered(struct wk_call *c)
         if (code == WKIM_OK && c->number[0] == IM_GATHER_LIST &&
             im_pending_wanted(is->im, IM_PENDING_ONLINESTATUS))
             im_status_recover(is);
+        im_lease_review(is);
     }
     wk_call_fini(c);
     wk_free(q);
@@ -142,7 +157,9 @@ static void gather_answered(struct wk_call *c)
 
 static enum im_gather gather_what(const struct im_holder *h)
 {
-    return h->off || h->missed ? IM_GATHER_CLOSE : h->unlisted ? IM_GATHER_LIST : IM_GATHER_COMPARE;
+    if (h->off || h->missed)
+        return IM_GATHER_CLOSE;
+    return h->unlisted || h->untold ? IM_GATHER_LIST : IM_GATHER_COMPARE;
 }
 
 static void gather_ask(struct im_slot *is, struct im_holder *h, bool repeated)
@@ -168,6 +185,9 @@ static void gather_ask(struct im_slot *is, struct im_holder *h, bool repeated)
     q->fetches = (struct wk_fetch_wait){ .slot = is->slot, .resume = gather_prefetched };
     /* Delivery must know this node's clients from the start: im_prefetch_lead loads their rows. */
     q->may_prefetch = !repeated && !h->here;
+    /* Below level 10, this question renews the node's lease (owner/serve.c). */
+    if (im_level(is->im) < WK_LEVEL_10 && wk_cluster_linked(is->im->opt.cluster, h->node))
+        h->lease_ms = im_lease_grant(is);
     h->asked = true;
     h->next_ms = 0;
     wk_call_send_node(is->im->opt.cluster, &q->call, h->node);
@@ -202,6 +222,7 @@ static void gather_look(struct wk_timer *t)
         gather_look_at(is, WK_CONTAINER(it, struct im_holder, link), s->now_ms);
     if (!wk_list_empty(&is->missed) && !gather_any_missed(is))
         gather_end_missed(is, WKIM_OK); /* the last one was written off */
+    im_lease_review(is);
 }
 
 enum wk_call_result im_missed_handle(struct im_slot *is, struct wk_call *c)
@@ -229,6 +250,7 @@ void im_holders_lead(struct im_slot *is)
     is->login_no = wk_slot_term(is->slot) << 32;
     if (is->im->alone)
         return;
+    is->inherited_lease_ms = im_lease_grant(is);
     im_holders_read(is);
     is->gather.fire = gather_look;
     gather_look(&is->gather);
@@ -241,6 +263,7 @@ void im_holders_unlead(struct im_slot *is)
         return;
     wk_timer_disarm(&wk_slot_shard(is->slot)->timers, &is->gather);
     gather_end_missed(is, WKIM_ENOTLEADER);
+    im_lease_unlead(is);
     im_users_drop_all(is);
     im_holders_forget(is);
 }

@@ -54,6 +54,7 @@ static int holder_add(struct im_slot *is, const struct change *c)
     h->here = c->node == is->im->opt.node_id;
     h->off = c->what == IM_HOLDER_OFF;
     h->unlisted = true;
+    h->lease_ms = h->off ? 0 : is->inherited_lease_ms;
     h->silent_ms = s->now_ms;
     wk_list_push(&is->holders, &h->link);
     return WKIM_OK;

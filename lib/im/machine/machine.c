@@ -78,6 +78,8 @@ static int machine_state_init(struct im_slot *is, struct im *im, struct wk_slot 
     wk_list_init(&is->holders);
     wk_list_init(&is->comers);
     wk_list_init(&is->missed);
+    wk_list_init(&is->lockouts);
+    wk_list_init(&is->unacked.calls);
     wk_list_init(&is->window);
     wk_list_init(&is->kept);
     is->kept_from = is->kept_to = wk_slot_mark(slot);
@@ -136,6 +138,7 @@ static void machine_work_stop(struct im_slot *is)
     im_events_drop_all(is);
     im_source_close(is);
     im_pace_unlead(is);
+    im_unacked_unlead(is);
     im_heal_stop(is);
     im_outbox_drop_all(is);
     im_hints_close(is);
@@ -212,10 +215,12 @@ static void machine_slot_close(void *user, struct wk_slot *slot)
     im_restore_news_stop(is);
     im_source_close(is);
     im_pace_unlead(is);
+    im_unacked_unlead(is);
     im_heal_stop(is);
     im_outbox_drop_all(is);
     im_hints_close(is);
     im_kept_drop_all(is);
+    im_lease_unlead(is);
     im_status_drop_all(is);
     im_users_drop_all(is);
     machine_state_fini(is);
@@ -622,6 +627,7 @@ struct wk_slot_machine im_machine(struct im *im)
                                      .subject = im_call_subject,
                                      .frees = machine_frees,
                                      .kind = machine_kind,
+                                     .wait_ms = im_lease_wait_ms,
                                      .name = im_op_name,
                                      .user = im };
 }

@@ -169,6 +169,14 @@ static void need_login(struct need *n)
     (void)im_master_exists(n->is, n->key.id);
 }
 
+static void need_registrations(struct need *n)
+{
+    struct wk_buf row = WK_BUF_INIT;
+
+    (void)wk_row_get(n->store, n->slot, IM_TABLE_PUSH, n->key.id, &row);
+    wk_buf_fini(&row);
+}
+
 static void need_epoch(struct need *n)
 {
     uint64_t epoch;

@@ -241,8 +241,12 @@ static void form_pending(struct wk_cursor *c, enum im_pending what)
 
     switch (what) {
     case IM_PENDING_NOTIFY:
-    case IM_PENDING_PUSH:
     case IM_PENDING_STREAM: FORM_ONE(im_queued_message, c); break;
+    case IM_PENDING_PUSH:
+        FORM_ONE(im_queued_message, c);
+        while (wk_cursor_left(c) && !c->bad) /* the devices that have not acknowledged it */
+            c->bad |= !wk_cursor_str(c).n;
+        break;
     case IM_PENDING_OFFLINE:
         FORM_ONE(im_queued_message, c);
         FORM_ONE(im_queued_receivers, c);

@@ -245,8 +245,7 @@ static uint8_t message_leader_bits(const struct im_slot *is, uint8_t bits,
     return bits;
 }
 
-/* Whether its recipients are told of it while they are away. */
-static bool message_calls_for_attention(const struct wk_record *r)
+bool im_message_calls_for_attention(const struct wk_record *r)
 {
     return (r->flags & (WKIM_FLAG_RED_DOT | WKIM_FLAG_SYNC_ONCE)) == WKIM_FLAG_RED_DOT &&
            r->channel_type != WKIM_CHANNEL_LIVE && r->channel_type != WKIM_CHANNEL_AGENT;
@@ -301,7 +300,7 @@ static void message_mark(struct im_slot *is, struct im_channel *ch, uint8_t *req
 {
     const bool to_list = h->bits & IM_SEND_LIST;
 
-    if (is->im->opt.unread_after_ms && !to_list && message_calls_for_attention(r) &&
+    if (is->im->opt.unread_after_ms && !to_list && im_message_calls_for_attention(r) &&
         wk_slice_eq(r->channel_id, im_channel_id(ch)))
         message_remind_later(is, ch);
     request[0] = message_leader_bits(is, h->bits, r, known);
@@ -309,7 +308,8 @@ static void message_mark(struct im_slot *is, struct im_channel *ch, uint8_t *req
         request[0] &= (uint8_t)~IM_SEND_OFFLINE;
     if (im_files_doubt_time(is->im, r->payload, r->file_ids))
         request[h->record.p - request] |= WK_RECORD_TIME_IN_DOUBT;
-    const bool push = im_pending_wanted(is->im, IM_PENDING_PUSH) && message_calls_for_attention(r);
+    const bool push =
+        im_pending_wanted(is->im, IM_PENDING_PUSH) && im_message_calls_for_attention(r);
     const bool deferred = message_open_stream(is, r, push);
     if ((push && !deferred) != h->push)
         request[1] ^= IM_SEND_PUSH;

@@ -14,6 +14,8 @@ int im_message_put(struct im_slot *is, struct wk_txn *txn, struct im_channel *ch
 /* What an edited record keeps of its first payload: u32 length and HMAC-SHA-256. */
 #define IM_PAYLOAD_DIGEST_BYTES 36
 void im_payload_digest(uint8_t out[IM_PAYLOAD_DIGEST_BYTES], wkim_slice payload);
+/* Whether its recipients are told of it while they are away. */
+bool im_message_calls_for_attention(const struct wk_record *r);
 void im_fresh_clear(struct im_slot *is);
 /* enforce.c */
 enum wk_call_result im_read_as_handle(struct im_slot *is, struct wk_call *c);

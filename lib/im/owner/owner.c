@@ -1,5 +1,6 @@
 #include "im/owner/owner.h"
 #include "im/cutoff.h"
+#include "im/lease.h"
 #include "im/owner/internal.h"
 #include "im/owner/viewers.h"
 #include "im/refusal.h"
@@ -7,24 +8,12 @@
 #define RETRY_MS 500
 #define LOGIN_BYTES_USUAL 2048
 #define LOGINS_BYTES_MAX (2u << 20) /* under way in a cluster */
-/* A leader asks every 5 s whether it knows all clients, and writes this node off when it was not
- * heard for 15 s: messages then pass the clients by.  They go where they are reached. */
-#define CUT_OFF_MS 12000
-
-/* How the leader knows a connection.  Made at the login, so that a goodbye can wait for memory.
- * It belongs to the connection while that is online, else to a call or to im_owner.owed. */
-struct owner_name {
-    struct wk_list link;
-    struct im_owner *owner;
-    uint64_t conn;
-    uint16_t uid_len;
-    uint8_t uid[];
-};
 
 /* What the leader hears of a connection: first that it comes, in the end that it went. */
 struct owner_call {
     struct wk_call call;
     struct owner_name *name;
+    uint64_t asked_ms; /* by im_lease_now_ms */
 };
 
 static struct im_owner *owner_of(const struct im *im, wkim_slice uid)
@@ -92,8 +81,11 @@ static void owner_free_call(struct owner_call *oc)
 
 static void owner_ask(struct owner_call *oc)
 {
+    const struct im_owner *o = oc->name->owner;
+
     oc->call.code = WKIM_OK;
-    wk_call_send(oc->name->owner->im->opt.cluster, &oc->call);
+    oc->asked_ms = im_lease_now_ms(o->im, o->shard);
+    wk_call_send(o->im->opt.cluster, &oc->call);
 }
 
 /* ---- goodbyes -------------------------------------------------------------------------------- */
@@ -158,47 +150,6 @@ static void owner_forget(struct im_conn *c)
     im_viewers_gone(c);
 }
 
-/* Clients come back one by one: what they end is taken out before the next is looked for. */
-size_t im_owner_close_all(struct im_owner *o, uint64_t cutoff)
-{
-    size_t closed = 0;
-    struct wk_map_entry *e = wk_map_next(&o->conns, NULL);
-
-    while (e) {
-        struct im_conn *c = WK_CONTAINER(e, struct im_conn, entry);
-        e = wk_map_next(&o->conns, e);
-        if (c->online && c->login_us <= cutoff) {
-            closed++;
-            c->ops->close(c);
-        }
-    }
-    return closed;
-}
-
-static void owner_look(struct wk_timer *t)
-{
-    struct im_owner *o = WK_CONTAINER(t, struct im_owner, watch);
-
-    if (o->shard->now_ms >= o->asked_ms + CUT_OFF_MS) {
-        wk_log(o->im->opt.log, WK_LOG_WARN, "im", "clients_cut_off",
-               "slot=%u clients=%zu reason=\"no leader asked for them\"", o->slot,
-               (size_t)o->conns.count);
-        (void)im_owner_close_all(o, IM_CUTOFF_ALL);
-        o->asked_ms = o->shard->now_ms;
-    }
-    if (o->conns.count)
-        (void)wk_timer_arm(&o->shard->timers, t, o->asked_ms + CUT_OFF_MS);
-}
-
-static void owner_watch(struct im_owner *o)
-{
-    if (o->im->alone || o->watch.pos)
-        return;
-    o->asked_ms = o->shard->now_ms; /* nobody had to ask before */
-    o->watch.fire = owner_look;
-    (void)wk_timer_arm(&o->shard->timers, &o->watch, o->asked_ms + CUT_OFF_MS);
-}
-
 static void owner_let_in(struct im_owner *o, struct im_conn *c, const struct wk_call *call)
 {
     const uint64_t *answer = call->number, now_ms = o->shard->wall_ms;
@@ -216,7 +167,6 @@ static void owner_let_in(struct im_owner *o, struct im_conn *c, const struct wk_
         o->asked_no = c->login_no >> 32 << 32; /* an earlier leader does not know this client */
     /* A later change of the ban may have overtaken the answer. */
     owner_set(c, true, c->kicked, c->ban_no >= c->login_no ? c->send_ban : answer[0] >> 8 & 1);
-    owner_watch(o);
 }
 
 static void owner_login_answered(struct wk_call *call)
@@ -232,6 +182,10 @@ static void owner_login_answered(struct wk_call *call)
 
     if (c && in && call->number[1] <= o->asked_no) {
         owner_ask(oc); /* the leader believes that this client never came */
+        return;
+    }
+    if (c && in && !im_owner_extend_lease(o, oc->asked_ms)) {
+        owner_ask(oc); /* The user may have been banned while the answer waited. */
         return;
     }
     atomic_fetch_sub(&o->im->login_bytes, call->in->n);
@@ -393,6 +347,7 @@ int im_owners_new(struct im *im)
         o->slot = i;
         wk_map_init(&o->conns, seed + i);
         wk_list_init(&o->owed);
+        wk_list_init(&o->reports);
     }
     return WKIM_OK;
 }
@@ -410,6 +365,7 @@ static void owner_free(struct im_owner *o)
     }
     while ((n = wk_list_pop(&o->owed)))
         wk_free(WK_CONTAINER(n, struct owner_name, link));
+    im_owner_drop_reports(o);
     wk_timer_disarm(&o->shard->timers, &o->again);
     wk_timer_disarm(&o->shard->timers, &o->watch);
     wk_map_fini(&o->conns);

@@ -91,6 +91,17 @@ void im_owner_ban(struct im *im, uint32_t slot, uint64_t conn, bool send_ban, ui
 void im_owner_refuse(struct im *im, uint32_t slot, uint64_t conn);
 void im_owner_close(struct im *im, uint32_t slot, uint64_t conn);
 
+/* renewal.c: whether the connection's SENDs may be taken now (im/lease.h).  If not, close it. */
+bool im_owner_has_lease(const struct im *im, const struct im_conn *c);
+
+/* report.c: stored messages that a connection has not acknowledged */
+bool im_owner_wants_reports(const struct im *im);
+bool im_owner_has_room_to_report(const struct im *im); /* Without room, a report is lost. */
+/* send: the bytes of im_push.blob.  It adds nothing if no event would come of the message. */
+void im_owner_add_unacked(struct wk_buf *list, const struct im_conn *c, wkim_slice send);
+/* Call it before im_owner_gone.  The list may be empty. */
+void im_owner_report(struct im *im, const struct im_conn *c, struct wk_buf *list_take);
+
 /* serve.c: what leaders on other nodes ask; ops.def has the layouts */
 enum im_gather {
     IM_GATHER_COMPARE = 1, /* number[1]: the clients here are those that the leader knows */

@@ -1,6 +1,8 @@
 /* What the leaders of slots ask of the node that has the clients. */
 #include "im/owner/internal.h"
 #include "im/cutoff.h"
+#include "im/lease.h"
+#include "im/level.h"
 #include "im/owner/viewers.h"
 
 /* ---- who is here ----------------------------------------------------------------------------- */
@@ -56,7 +58,8 @@ enum wk_call_result im_gather_handle(struct im *im, struct wk_call *c)
     const uint64_t void_to = how == IM_GATHER_COMPARE ? login_no >> 32 << 32 : login_no;
     if (void_to > o->asked_no)
         o->asked_no = void_to;
-    o->asked_ms = o->shard->now_ms;
+    if (im_level(im) < WK_LEVEL_10) /* A leader of release 0.10 does not know IM_LEASE. */
+        (void)im_owner_extend_lease(o, im_lease_now_ms(im, o->shard));
     c->number[0] = how;
     if (how == IM_GATHER_CLOSE)
         serve_close_all(o, im_cutoff_take(&cur, im));

@@ -39,15 +39,15 @@ struct filter {
 
 /* ---- on a reader thread ---------------------------------------------------------------------- */
 
-static void filter_list_others(struct filter *f, const struct im_registration *own)
+void im_push_list_others(struct wk_buf *others, wkim_slice all, const struct im_registration *own)
 {
-    struct wk_cursor devices = wk_cursor(wk_buf_slice(&f->row));
+    struct wk_cursor devices = wk_cursor(all);
     struct im_registration d;
 
-    wk_buf_clear(&f->others);
+    wk_buf_clear(others);
     while (im_registration_next(&d, &devices)) {
         if (d.device_flag == own->device_flag && !wk_slice_eq(d.device_id, own->device_id))
-            wk_buf_str(&f->others, d.device_id);
+            wk_buf_str(others, d.device_id);
     }
 }
 
@@ -71,7 +71,7 @@ static int filter_read_user(struct filter *f, const struct im_push_candidate *us
     while (rc == WKIM_OK && im_registration_next(&d, &devices)) {
         if (user->device_id.n && !wk_slice_eq(user->device_id, d.device_id))
             continue;
-        filter_list_others(f, &d);
+        im_push_list_others(&f->others, wk_buf_slice(&f->row), &d);
         wk_buf_clear(&f->json);
         im_registration_json(&f->json, &d);
         wk_buf_printf(&f->json, ",\"mentioned\":%s", user->mentioned ? "true" : "false");
@@ -111,13 +111,13 @@ static bool filter_knows_clients(const struct im_slot *is)
 
 /* An app need not register with the device id of its connection, so a connection stands for every
  * registration of its flag unless it has the id of one. */
-static bool filter_is_login_of(const struct im_login *l, const struct found *d)
+bool im_push_stands_for(uint8_t flag, wkim_slice device_id, uint8_t own_flag, wkim_slice others)
 {
-    struct wk_cursor others = wk_cursor(d->others);
-    bool is_other = l->flag != d->device_flag;
+    struct wk_cursor at = wk_cursor(others);
+    bool is_other = flag != own_flag;
 
-    while (!is_other && wk_cursor_left(&others))
-        is_other = wk_slice_eq(wk_cursor_str(&others), im_login_device(l));
+    while (!is_other && wk_cursor_left(&at))
+        is_other = wk_slice_eq(wk_cursor_str(&at), device_id);
     return !is_other;
 }
 
@@ -129,7 +129,8 @@ static enum im_receipt filter_receipt(const struct filter *f, const struct found
 
     for (const struct wk_list *n = u ? u->logins.next : NULL; n && n != &u->logins; n = n->next) {
         struct im_login *l = WK_CONTAINER(n, struct im_login, link);
-        if (best == IM_RECEIPT_WRITTEN || !filter_is_login_of(l, d))
+        if (best == IM_RECEIPT_WRITTEN ||
+            !im_push_stands_for(l->flag, im_login_device(l), d->device_flag, d->others))
             continue;
         const enum im_receipt one = im_written_receipt(f->is, l, f->at.stored_ms, f->at.answered);
         best = one == IM_RECEIPT_MISSED ? best : one;

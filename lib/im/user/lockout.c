@@ -10,6 +10,7 @@
  *   open for a moment only so that the client can read why it ends.
  * - A connection that one leader could not reach is ended by the next, which finds the cause in the
  *   same rows.
+ * - Once a ban or a sign-out is answered, no node takes a SEND of such a connection (lease.c).
  *
  * The expiry of a token needs no row and no leader.  The login's answer has its time, and the node
  * of the connection closes it then (node/conn/conn.c). */
@@ -29,21 +30,19 @@ static const struct {
     [IM_LOSS_REVOKED] = { .text = "", .silent = true },
 };
 
-void im_lock_out_login(struct im_slot *is, struct im_login *l, enum im_loss loss,
-                       struct wk_call *waiting)
+void im_lock_out_login(struct im_slot *is, struct im_login *l, enum im_loss loss)
 {
     WK_ASSERT(loss != IM_LOSS_NONE);
     l->locked_out = true;
     if (loss == IM_LOSS_BAN)
-        im_login_refuse(is, l, waiting);
+        im_login_refuse(is, l);
     if (l->kicked)
         return;
     im_login_set(l, l->coming, true, l->send_ban);
-    im_login_kick(is, l, kicks[loss].text, kicks[loss].delay_ms, kicks[loss].silent, waiting);
+    im_login_kick(is, l, kicks[loss].text, kicks[loss].delay_ms, kicks[loss].silent, NULL);
 }
 
-void im_lock_out(struct im_slot *is, wkim_slice uid, int flag, enum im_loss loss,
-                 struct wk_call *waiting)
+void im_lock_out(struct im_slot *is, wkim_slice uid, int flag, enum im_loss loss)
 {
     struct im_user *u = im_user_find(is, uid);
     struct wk_list *it, *tmp;
@@ -56,7 +55,7 @@ void im_lock_out(struct im_slot *is, wkim_slice uid, int flag, enum im_loss loss
         const bool is_named = flag == IM_ALL_DEVICES || l->flag == flag;
 
         if (is_named && (loss != IM_LOSS_REVOKED || l->any_flag))
-            im_lock_out_login(is, l, loss, waiting);
+            im_lock_out_login(is, l, loss);
     }
 }
 

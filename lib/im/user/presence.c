@@ -169,19 +169,21 @@ static void presence_kick_older(struct im_slot *is, const struct im_login *fresh
 bool im_user_gate(struct im_slot *is, const struct im_command *cmd, struct wk_channel_key key,
                   uint32_t flags)
 {
-    struct wk_list *it, *tmp;
+    const bool bans = flags & (WKIM_CHANNEL_FLAG_BAN | WKIM_CHANNEL_FLAG_SEND_BAN);
 
-    struct im_user *u = key.type != WKIM_CHANNEL_PERSON ? NULL : im_user_find(is, key.id);
-    if (!u)
+    if (key.type != WKIM_CHANNEL_PERSON)
         return true;
+    const struct im_user *u = im_user_find(is, key.id);
     cmd->call->number[1]++; /* so that answers that come at once do not end it */
-    WK_LIST_EACH(it, tmp, &u->logins) {
-        struct im_login *l = presence_login_at(it);
+    for (const struct wk_list *n = u ? u->logins.next : NULL; n && n != &u->logins; n = n->next) {
+        struct im_login *l = presence_login_at(n);
         im_login_set(l, l->coming, l->kicked, flags & WKIM_CHANNEL_FLAG_SEND_BAN);
-        im_login_ban(is, l, cmd->call);
+        im_login_ban(is, l, bans ? NULL : cmd->call);
     }
     if (flags & WKIM_CHANNEL_FLAG_BAN)
-        im_lock_out(is, key.id, IM_ALL_DEVICES, IM_LOSS_BAN, cmd->call);
+        im_lock_out(is, key.id, IM_ALL_DEVICES, IM_LOSS_BAN);
+    if (bans)
+        im_lease_await(is, key.id, cmd->call);
     return --cmd->call->number[1] == 0;
 }
 
@@ -347,6 +349,8 @@ enum wk_call_result im_login_admit(struct im_slot *is, struct wk_call *c)
     im_refuse_login(c, why);
     if (!l)
         return WK_CALL_DONE;
+    if (l->holder)
+        l->holder->lease_ms = im_lease_grant(is);
     struct wk_slot_look slot;
     wk_cluster_look(wk_slot_cluster(is->slot), wk_slot_id(is->slot), &slot);
     c->number[0] =
@@ -484,6 +488,9 @@ static int presence_hear(struct im_slot *is, struct im_holder *h, const struct c
         presence_free_login(is, l);
         return WKIM_ENOMEM;
     }
+    /* An earlier leader may have relied on it for any message up to now. */
+    for (int event = 0; event < IM_AWAY_EVENTS; event++)
+        l->written.relied_ms[event] = wk_slot_shard(is->slot)->wall_ms;
     /* What was pushed meanwhile has passed it by.  It counts as kicked, so that the node is asked
      * again until it has closed it. */
     const bool missed = h->whole;
@@ -491,7 +498,7 @@ static int presence_hear(struct im_slot *is, struct im_holder *h, const struct c
     im_login_set(l, false, who->kicked || missed, person.send_ban);
     presence_tell_again(is, l, who);
     if (loss)
-        im_lock_out_login(is, l, loss, NULL);
+        im_lock_out_login(is, l, loss);
     if (!missed && l->user->n_logins > 1) /* one that missed something is gone, perhaps */
         l->user->kicks_unsettled = true;
     return WKIM_OK;

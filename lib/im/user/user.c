@@ -167,7 +167,7 @@ bool im_token_set_applied(struct im_slot *is, const struct im_command *cmd)
     if (user_decode_token(&t, cmd->op, cmd->in) == WKIM_OK) {
         im_master_note(is, t.uid);
         if (t.level == WKIM_DEVICE_MASTER)
-            im_lock_out(is, t.uid, t.flag, IM_LOSS_NEW_TOKEN, NULL);
+            im_lock_out(is, t.uid, t.flag, IM_LOSS_NEW_TOKEN);
     }
     return im_outbox_start(is, cmd);
 }
@@ -250,7 +250,8 @@ static bool user_has_device(struct im_slot *is, wkim_slice uid, uint8_t flag)
     return rc != WKIM_ENOTFOUND;
 }
 
-/* The call is answered when the nodes of the user's connections have heard of it. */
+/* The call is answered when the nodes of the user's connections have heard of it, or their leases
+ * have ended. */
 bool im_device_quit_applied(struct im_slot *is, const struct im_command *cmd)
 {
     wkim_slice uid;
@@ -264,11 +265,12 @@ bool im_device_quit_applied(struct im_slot *is, const struct im_command *cmd)
     const bool revokes_jwts = cmd->op == IM_DEVICE_REVOKE;
     cmd->call->number[1]++; /* so that answers that come at once do not end it */
     if (flag == IM_ALL_DEVICES || revokes_jwts || user_has_device(is, uid, (uint8_t)flag))
-        im_lock_out(is, uid, flag, IM_LOSS_SIGN_OUT, cmd->call);
+        im_lock_out(is, uid, flag, IM_LOSS_SIGN_OUT);
     if (flag == IM_ALL_DEVICES)
         im_quit_all(is, cmd->call, uid, now);
     else if (revokes_jwts)
-        im_lock_out(is, uid, IM_ALL_DEVICES, IM_LOSS_REVOKED, cmd->call);
+        im_lock_out(is, uid, IM_ALL_DEVICES, IM_LOSS_REVOKED);
+    im_lease_await(is, uid, cmd->call);
     return --cmd->call->number[1] == 0;
 }
 
@@ -279,7 +281,7 @@ enum wk_call_result im_erased_kick_handle(struct im_slot *is, struct wk_call *c)
 
     c->code = in.bad ? WKIM_EPROTO : WKIM_OK;
     if (!in.bad)
-        im_lock_out(is, uid, IM_ALL_DEVICES, IM_LOSS_ERASURE, NULL);
+        im_lock_out(is, uid, IM_ALL_DEVICES, IM_LOSS_ERASURE);
     return WK_CALL_DONE;
 }
 
@@ -293,7 +295,7 @@ enum wk_call_result im_user_kick_handle(struct im_slot *is, struct wk_call *c)
     c->code = user_decode_quit(wk_blob_slice(c->in), &uid, &flag, &now);
     if (c->code != WKIM_OK)
         return WK_CALL_DONE;
-    im_lock_out(is, uid, flag, IM_LOSS_SIGN_OUT, NULL);
+    im_lock_out(is, uid, flag, IM_LOSS_SIGN_OUT);
     c->op = IM_DEVICE_QUIT;
     return WK_CALL_PROPOSE;
 }

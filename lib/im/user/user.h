@@ -24,11 +24,9 @@ enum im_loss {
     IM_LOSS_ERASURE,
     IM_LOSS_REVOKED /* another device has signed out, and this one's JWT fits every device */
 };
-/* Ends the user's connections with that flag.  `waiting` is as for im_login_kick. */
-void im_lock_out(struct im_slot *is, wkim_slice uid, int flag, enum im_loss loss,
-                 struct wk_call *waiting);
-void im_lock_out_login(struct im_slot *is, struct im_login *l, enum im_loss loss,
-                       struct wk_call *waiting);
+/* Ends the user's connections with that flag. */
+void im_lock_out(struct im_slot *is, wkim_slice uid, int flag, enum im_loss loss);
+void im_lock_out_login(struct im_slot *is, struct im_login *l, enum im_loss loss);
 /* A connection that an earlier leader let in when the log was applied up to `index`. */
 struct im_earlier_login {
     wkim_slice uid;
@@ -37,6 +35,15 @@ struct im_earlier_login {
     bool any_flag, is_banned;
 };
 int im_lockout_since(struct im_slot *is, const struct im_earlier_login *who, enum im_loss *out);
+/* lease.c */
+enum wk_call_result im_lease_handle(struct im_slot *is, struct wk_call *c);
+uint64_t im_lease_grant(const struct im_slot *is); /* when a lease that is granted now ends */
+/* Call it after a ban or a sign-out has been told to the user's connections.  While some node may
+ * still take a SEND of the user, that counts in number[1] of c, as for im_login_kick. */
+void im_lease_await(struct im_slot *is, wkim_slice uid, struct wk_call *c);
+void im_lease_review(struct im_slot *is); /* answers the calls that need wait no longer */
+void im_lease_unlead(struct im_slot *is);
+uint64_t im_lease_wait_ms(uint16_t op, wkim_slice in); /* wk_slot_machine.wait_ms */
 /* master.c */
 bool im_master_exists(struct im_slot *is, wkim_slice uid); /* false also where it does not matter */
 void im_master_note(struct im_slot *is, wkim_slice uid);   /* in the user, if they are connected */
@@ -63,7 +70,8 @@ bool im_token_passes(struct im_slot *is, wkim_slice request, struct wk_row_chann
 bool im_logins_may_be_unlisted(const struct im_slot *is, uint64_t node);
 enum wk_call_result im_conn_kick_handle(struct im_slot *is, struct wk_call *c);
 /* Flags of a channel were set: a person's say whether that user may send, and may stay.
- * False: the call is answered when the nodes of that user's clients have heard of it. */
+ * False: the call is answered when the nodes of that user's clients have heard of it, or a ban when
+ * their leases have ended. */
 bool im_user_gate(struct im_slot *is, const struct im_command *cmd, struct wk_channel_key key,
                   uint32_t flags);
 void im_users_drop_all(struct im_slot *is);
@@ -126,7 +134,7 @@ void im_login_kick(struct im_slot *is, const struct im_login *l, const char *tex
 /* As l->send_ban says. */
 void im_login_ban(struct im_slot *is, const struct im_login *l, struct wk_call *waiting);
 /* As im_owner_refuse. */
-void im_login_refuse(struct im_slot *is, const struct im_login *l, struct wk_call *waiting);
+void im_login_refuse(struct im_slot *is, const struct im_login *l);
 void im_login_close(struct im_slot *is, const struct im_login *l); /* it missed something */
 /* watch.c */
 enum wk_call_result im_live_watch_handle(struct im_slot *is, struct wk_call *c);

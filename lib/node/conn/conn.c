@@ -160,6 +160,7 @@ void wk_conn_destroy(struct wk_conn *c)
     if (c->login_offer) /* nobody waits for its verdict; SENDs go on without the connection */
         c->login_offer->done = wk_offer_unref;
     conn_count_end(c);
+    wk_conn_untrack_all(c); /* while the leader still has its login */
     im_owner_gone(c->node->im, &c->im);
     wk_limit_leave(c);
     wk_limit_release(c);
@@ -171,7 +172,6 @@ void wk_conn_destroy(struct wk_conn *c)
     wk_list_remove(&c->link);
     wk_list_remove(&c->turn);
     wk_list_remove(&c->write_turn);
-    wk_conn_untrack_all(c);
     wk_memory_release(c);
     wk_input_release(c);
     c->tr->close(c);
@@ -408,6 +408,7 @@ int wk_conn_new(struct wk_conn **out, struct wkim_node *n, const struct wk_trans
     c->flush.run = conn_flush;
     c->timer.fire = conn_on_timer;
     c->retry.fire = wk_conn_retry;
+    c->overdue.fire = wk_conn_report_overdue;
     c->order.fire = wk_conn_order;
     c->rest.fire = wk_conn_rested;
     c->pace.fire = wk_conn_pace;

@@ -33,9 +33,9 @@ struct wk_kept {
 struct wk_unacked {
     int64_t message_id;
     struct wk_kept *kept;
-    wkim_slice channel_id; /* as this client sees it; borrowed from kept or constant */
-    uint32_t due_ms;       /* of the monotonic clock; wraps */
-    uint16_t count;
+    const uint8_t *channel_id; /* as this client sees it; borrowed from kept or constant */
+    uint32_t sent_ms, due_ms;  /* of the monotonic clock; they wrap */
+    uint16_t channel_id_len, count;
     uint8_t flags;
 };
 
@@ -52,12 +52,14 @@ struct wk_conn {
     struct wk_deferred flush;
     struct wk_timer timer;          /* idle limits, delayed close */
     struct wk_timer retry;
+    struct wk_timer overdue;        /* reports the messages that count as missed */
     struct wk_timer order;          /* SENDACKs that wait for one before them */
     struct wk_timer pace;           /* the next frame of a client that wants them one by one */
     struct wk_timer rest;           /* it is not read until its class has tokens again */
     struct wk_post post;            /* adopt, move */
     struct wk_unacked *unacked;     /* ring */
     uint32_t unacked_head, unacked_n, unacked_cap; /* cap: a power of two, or 0 */
+    uint32_t unacked_reported;      /* so many at the head of the ring */
     uint32_t unacked_bytes;         /* of their messages */
     uint32_t refs;                  /* one until it is closed, one for each SEND under way */
     uint32_t inflight_bytes;        /* of these SENDs */
@@ -197,8 +199,9 @@ void wk_conn_order(struct wk_timer *t);
 /* retry.c */
 int wk_conn_track(struct wk_conn *c, const struct im_push *p);
 void wk_conn_acked(struct wk_conn *c, int64_t message_id, bool command);
-void wk_conn_untrack_all(struct wk_conn *c);
+void wk_conn_untrack_all(struct wk_conn *c); /* They count as missed. */
 void wk_conn_retry(struct wk_timer *t);
+void wk_conn_report_overdue(struct wk_timer *t);
 /* command.c: a master device has the command in the blob: its user has read up to there. */
 void wk_conn_command_read(struct wk_conn *c, struct wk_blob *blob);
 #endif

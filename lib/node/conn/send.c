@@ -549,6 +549,11 @@ void wk_conn_on_send(void *user, const struct wk_send *s, uint8_t flags, wkim_sl
     struct wk_conn *c = user;
     struct wk_node_shard *ns = wk_conn_per(c);
 
+    if (!im_owner_has_lease(c->node->im, &c->im)) { /* Its user may have been banned. */
+        wk_conn_why(c, WK_CLOSE_MISSED);
+        wk_session_close(c->session);
+        return;
+    }
     if (wk_conn_is_known(c))
         ns->talked_ms = c->shard->now_ms;
     wk_coalesce_note_send(c);

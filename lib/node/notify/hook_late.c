@@ -231,7 +231,7 @@ void wk_node_hook_refresh(struct wk_node_hook_machine *h, struct wk_webhook_requ
         .then = then,
         .rereads = late_may_have_changed(h, r),
         .asks_users = late_asks_users(h, r),
-        .is_fresh = is_first_try && h->shard->wall_ms <= r->event_ms + FRESH_MS,
+        .is_fresh = is_first_try && !r->unacked && h->shard->wall_ms <= r->event_ms + FRESH_MS,
     };
     size_t questions = r->message ? 1 : r->n_items;
     struct wk_record m;

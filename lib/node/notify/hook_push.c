@@ -399,8 +399,11 @@ int wk_node_push_select(void *user, uint32_t slot, uint32_t epoch, uint64_t id, 
     if (!origin)
         return WKIM_ENOMEM;
     const int rc = im_push_select_decode(&select, row);
-    const wkim_slice record = select.only; /* see wk_node_hook_rows_add */
-    select.only = WK_LIT("");
+    wkim_slice record = WK_LIT("");
+    if (select.only.n && select.only.p[0] == 0) { /* see wk_node_hook_rows_add */
+        record = wk_slice(select.only.p + 1, select.only.n - 1);
+        select.only = WK_LIT("");
+    }
     if (rc != WKIM_OK)
         wk_webhook_row_unref(h->hook, origin, true);
     else if (!push_add_row(h, origin, &select, record))

@@ -89,7 +89,7 @@ static void a_client_of_a_node_that_came_back_is_not_offline(void **state)
 {
     (void)state;
     nodes_pass(&n, 2000);
-    assert_string_equal(got(&client), "missed next");
+    assert_string_equal(got(&client), "next"); /* It syncs the message from before its login. */
     assert_int_equal(lists, 1);
     assert_int_equal(away, 0);
 }

@@ -19,16 +19,34 @@ static void a_message_reaches_clients_on_every_node(void **state)
     }
 }
 
-static void set_flags_of_u(unsigned node, uint32_t flags)
+static struct wk_buf flags_of_u(uint32_t flags)
 {
     struct wk_buf b = WK_BUF_INIT;
 
     im_channel_key_encode(&b, PERSON, wk_str("u"));
     wk_buf_u32(&b, flags);
     wk_buf_u64(&b, n.node[0].wall_ms);
+    return b;
+}
+
+static void set_flags_of_u(unsigned node, uint32_t flags)
+{
+    struct wk_buf b = flags_of_u(flags);
     struct cl_answer a = nodes_do(&n, node, IM_CHANNEL_SET, slot_of("u"), &b);
+
     assert_int_equal(a.code, WKIM_OK);
     cl_answer_fini(&a);
+}
+
+/* It is stored, and its answer waits for the node that is cut off (test_lease.c). */
+static void begin_ban_of_u(unsigned node, uint32_t flags)
+{
+    struct wk_buf b = flags_of_u(flags);
+    struct wk_call *c = wk_call_new(IM_CHANNEL_SET, wk_blob_take(&b), NULL, wk_call_free);
+
+    c->slot = slot_of("u");
+    wk_call_send(n.node[node].cluster, c);
+    nodes_pass(&n, 100);
 }
 
 static void a_ban_reaches_a_client_whose_leader_was_lost(void **state)
@@ -39,7 +57,7 @@ static void a_ban_reaches_a_client_whose_leader_was_lost(void **state)
     assert_int_equal(log_in(node, &conns[0], "u"), OK);
     assert_false(conns[0].im.send_ban);
     nodes_cut(&n, leader, node);
-    set_flags_of_u(leader, WKIM_CHANNEL_FLAG_SEND_BAN);
+    begin_ban_of_u(leader, WKIM_CHANNEL_FLAG_SEND_BAN);
     assert_false(conns[0].im.send_ban);
     nodes_kill(&n, leader, true);
     nodes_pass(&n, 6000);
@@ -55,7 +73,7 @@ static void a_banned_user_is_kicked_by_the_next_leader(void **state)
     (void)state;
     assert_int_equal(log_in(node, &conns[0], "u"), OK);
     nodes_cut(&n, leader, node);
-    set_flags_of_u(leader, WKIM_CHANNEL_FLAG_BAN);
+    begin_ban_of_u(leader, WKIM_CHANNEL_FLAG_BAN);
     assert_int_equal(conns[0].kicks, 0);
     nodes_kill(&n, leader, true);
     nodes_pass(&n, 6000);
@@ -72,7 +90,7 @@ static void a_banned_user_gets_nothing_that_was_kept_for_its_node(void **state)
     (void)state;
     assert_int_equal(log_in(node, &conns[0], "u"), OK);
     nodes_cut(&n, leader, node);
-    set_flags_of_u(leader, WKIM_CHANNEL_FLAG_BAN);
+    begin_ban_of_u(leader, WKIM_CHANNEL_FLAG_BAN);
     assert_true(say(leader, "x", PERSON, "u", "secret"));
     nodes_pass(&n, 200);
     nodes_join(&n, leader, node);

@@ -128,3 +128,8 @@ perf-photos: server web app-packages ## the demo on a chat with 30 photos, in Ch
 	$(call install_deps,$(DEPS_BROWSER))
 	@sh test/browser/run.sh --version >/dev/null
 	@sh test/network.sh node test/app/bench_photos.mjs
+
+.PHONY: perf-delivery
+perf-delivery: server load $(LAST_RELEASE) ## instructions of a send and a delivery, and a group with silent members (ARGS="silent --nodes 3")
+	$(call install_deps,valgrind)
+	@WKIM_BUILD=$(B) sh test/network.sh python3 test/perf/delivery.py $(LAST_RELEASE) $(ARGS)

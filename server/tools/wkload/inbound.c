@@ -215,7 +215,9 @@ static void on_recv(struct worker *w, struct conn *c, const wkim_packet *p)
     };
     struct stamp st;
 
-    if (!l->options.no_recvack)
+    const bool is_silent =
+        l->options.silent && l->options.users - (c - l->conns) <= l->options.silent;
+    if (!l->options.no_recvack && !is_silent)
         conn_put(w, c, &ack);
     COUNT(w->counters.received, 1);
     if (stamp_read(&st, p->client_msg_no) || st.run != l->run) {

@@ -24,6 +24,8 @@ enum kind { TEXT, COUNT32, SECONDS, FLAG, UNFLAG, ADDRESS, WS_ADDRESS, WSS_ADDRE
     X("members", COUNT32, members, 2, 1000000, "groups, fanout, live: online users of each (100)") \
     X("offline", COUNT32, offline, 0, 10000000, "groups, fanout: more subscribers, never online")  \
     X("senders", COUNT32, senders, 1, 100000, "groups, fanout: sending subscribers of each (1)")   \
+    X("silent", COUNT32, silent, 0, 10000000,                                                      \
+      "groups, fanout: so many of the connections acknowledge no message (0)")                     \
     X("users", COUNT32, users, 1, 10000000,                                                        \
       "groups: connections the members are taken from (groups x members); connect: names (10000)") \
     X("churn", COUNT32, churn, 0, 1000000, "live: viewers replaced by new users per second (0)")   \
@@ -163,6 +165,8 @@ static const char *contradiction(const struct options *o)
         return "--jsonrpc needs a --prefix and a --token that JSON writes without escapes";
     if (strcmp(o->scenario, "live") != 0 && (o->churn || o->no_recvack))
         return "--churn and --no-recvack need the scenario live";
+    if (o->silent && strcmp(o->scenario, "groups") != 0 && strcmp(o->scenario, "fanout") != 0)
+        return "--silent needs the scenario groups or fanout";
     if (strcmp(o->scenario, "live") == 0 && (o->jsonrpc || (o->churn && o->token)))
         return "live cannot be combined with --jsonrpc, nor --churn with --token";
     if (strcmp(o->scenario, "live") == 0 && (o->senders > 1 || (o->threads > 1 && !o->apart)))

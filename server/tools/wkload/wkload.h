@@ -67,6 +67,7 @@ struct options {
     uint32_t n_nats; /* listeners that are nats-server's */
     uint32_t step;   /* 0: all names are new */
     uint32_t churn;  /* viewers replaced per second */
+    uint32_t silent;
     bool no_recvack, text;
 };
 

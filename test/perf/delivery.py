@@ -1,0 +1,158 @@
+"""What it costs to watch for unacknowledged messages.
+
+`send` and `delivery` count the instructions of one node under callgrind, beside another program.  A send is a direct message
+to a user who is offline, and a delivery is one copy of a group's message with its RECVACK.  Each runs without and with
+msg.offline and msg.push.  The clients send one message at a time, so that both programs have the same rounds.  Background work
+only adds instructions, so the least of several counts is taken.
+
+`silent` is the rate of a group in which a tenth of the members never acknowledge, as a ratio to that of the same group when all
+acknowledge, and when that tenth is offline and so causes the same events.  It is measured once the first messages are overdue.
+"""
+
+import argparse
+import contextlib
+import os
+import pathlib
+import re
+import signal
+import statistics
+import subprocess
+import sys
+import tempfile
+from collections.abc import Iterator, Mapping
+
+from app_cluster import post_all, registration
+from programs import SERVER, Api, Failed, Node, Program, Wkim, srv
+
+import wkproto  # programs.py has put test/api on the path
+from receiver import Endpoint
+
+INSTRUCTIONS_TARGET, RATE_TARGET = 1.03, 0.9
+GROUP_SIZE, COUNTS = 40, 6
+OVERDUE_S = 11
+COMMON = {"storage.segmentSize": "8MiB", "cluster.slotCount": "4", "disableEncryption": "true"}
+
+
+class CountedNode(Node):
+    """Runs under callgrind, which counts only while `counting` is open."""
+
+    def start(self) -> None:
+        self.command = ["valgrind", "--tool=callgrind", "--instr-atstart=no", "--fair-sched=yes",
+                        f"--callgrind-out-file={self.folder}.counts", *self.command]
+        super().start()
+
+    def wait(self, seconds: float = 20) -> None:
+        super().wait(10 * seconds)
+
+    def control(self, *command: str) -> None:
+        subprocess.run(["vgdb", f"--pid={self.pid}", *command], check=True, capture_output=True, timeout=120)
+
+    @contextlib.contextmanager
+    def counting(self, counts: list[int]) -> Iterator[None]:
+        self.control("instrumentation", "on")
+        self.control("zero")
+        yield
+        self.control("dump")
+        found = re.search(r"^totals: (\d+)", pathlib.Path(f"{self.folder}.counts.{len(counts) + 1}").read_text(), re.MULTILINE)
+        if not found:
+            raise Failed("callgrind has written no total")
+        counts.append(int(found[1]))
+
+
+@contextlib.contextmanager
+def running(program: pathlib.Path, node: type[Node], nodes: int, with_events: bool,
+            more: Mapping[str, str]) -> Iterator[tuple[Wkim, list[int]]]:
+    """Also yields the sizes of the requests that the receiver of the events has got."""
+    requests: list[int] = []
+
+    def respond(_path: str, _headers: object, body: bytes) -> tuple[int, Mapping[str, str], bytes]:
+        requests.append(len(body))
+        return 200, {}, b""
+
+    with tempfile.TemporaryDirectory(prefix="wkim-perf-") as folder, contextlib.closing(Endpoint(respond)) as endpoint:
+        events = {"webhook.httpAddr": endpoint.url, "webhook.focusEvents": "msg.offline", "push.httpAddr": endpoint.url}
+        try:
+            yield Wkim(pathlib.Path(folder), "nodes", nodes, program, node, {**more, **(events if with_events else {})}), requests
+        finally:
+            for started in Program.started:
+                started.stop(signal.SIGKILL)
+
+
+def instructions(program: pathlib.Path, load: str, with_events: bool, messages: int) -> float:
+    """Of one send, or of one copy of a group's message."""
+    members = [f"user{i}" for i in range(GROUP_SIZE)] if load == "delivery" else []
+    channel = ("group", 2) if members else ("away", 1)
+    counts: list[int] = []
+    with running(program, CountedNode, 1, with_events, COMMON) as (server, requests), contextlib.ExitStack() as clients:
+        node = server.nodes[0]
+        Api(server.http).post("/channel", {"channel_id": "group", "channel_type": 2, "subscribers": ["sender", *members]})
+        post_all(node, "/push/register", map(registration, ["away", *members]))
+        host, port = node.address.split(":")
+        sender, *readers = (clients.enter_context(contextlib.closing(wkproto.login((host, int(port)), uid)))
+                            for uid in ["sender", *members])
+
+        def send(count: int) -> None:
+            for _ in range(count):
+                expected = len(requests) + (2 if with_events and not members else 0)
+                answer = sender.say(*channel, "x" * 200, flags=wkproto.RED_DOT, number=os.urandom(8).hex())
+                if not answer or answer["reasonCode"] != 1 or not all(reader.wait("RECV") for reader in readers):
+                    raise Failed(f"a message was refused or not delivered: {answer}")
+                srv.wait_for(lambda expected=expected: len(requests) >= expected, what="the events")
+
+        send(10)
+        for _ in range(COUNTS):
+            with node.counting(counts):
+                send(messages)
+    return min(counts) / messages / max(1, len(members))
+
+
+def group_rate(args: argparse.Namespace, silent: int = 0, offline: int = 0) -> float:
+    """Messages per second.  The silent members stay connected, which is the more expensive case."""
+    with running(SERVER, Node, args.nodes, True, {"limits.maxUnacked": "1000000"}) as (server, requests):
+        uids = [*(f"wu{i}" for i in range(args.members)), *(f"woff{i}" for i in range(offline))]
+        post_all(server.nodes[0], "/push/register", map(registration, uids))
+        got = server.load("fanout", args.seconds, "--members", args.members - offline, "--offline", offline, "--silent", silent,
+                          "--size", 32, "--window", 4, "--warmup", OVERDUE_S)
+        if silent and not requests:
+            raise Failed("the silent members were not notified")
+        rate: float = got["acks_per_s"]
+        return rate
+
+
+def print_rates(args: argparse.Namespace) -> None:
+    tenth = args.members // 10
+    rounds = [(group_rate(args, silent=tenth), group_rate(args), group_rate(args, offline=tenth)) for _ in range(args.rounds)]
+    rate = statistics.median(rates[0] for rates in rounds)
+    of_all, of_offline = (statistics.median(rates[0] / rates[i] for rates in rounds) for i in (1, 2))
+    print(f"{'silent':22} {rate:12,.0f} messages a second, {of_all:.3f} times the rate when all acknowledge, "
+          f"{of_offline:.3f} times that with the tenth offline (target: at least {RATE_TARGET})")
+
+
+def main() -> None:
+    parser = argparse.ArgumentParser(description=__doc__, formatter_class=argparse.RawDescriptionHelpFormatter)
+    parser.add_argument("baseline", type=pathlib.Path, help="the wkim-server of the last release, built with the same options")
+    parser.add_argument("rows", nargs="*", metavar="ROW", help="of send, delivery and silent; all by default")
+    parser.add_argument("--messages", type=int, default=100, help="of each count")
+    parser.add_argument("--members", type=int, default=1000, help="of the group with silent members")
+    parser.add_argument("--nodes", type=int, default=1, help="for that group")
+    parser.add_argument("--seconds", type=float, default=10, help="of each measurement of its rate")
+    parser.add_argument("--rounds", type=int, default=3, help="of those measurements")
+    args = parser.parse_args()
+    rows = args.rows or ["send", "delivery", "silent"]
+    if unknown := set(rows) - {"send", "delivery", "silent"}:
+        parser.error(f"unknown rows: {', '.join(sorted(unknown))}")
+    signal.signal(signal.SIGTERM, signal.default_int_handler)
+    for load in (row for row in rows if row != "silent"):
+        for with_events in False, True:
+            old, new = (instructions(program, load, with_events, args.messages) for program in (args.baseline, SERVER))
+            print(f"{load + ' with events' * with_events:22} {new:12,.0f} instructions, {new / old:.3f} times the baseline's "
+                  f"(target: at most {INSTRUCTIONS_TARGET})", flush=True)
+    if "silent" in rows:
+        print_rates(args)
+
+
+if __name__ == "__main__":
+    try:
+        main()
+    except Failed as error:
+        sys.exit(f"FAILED {error}")

@@ -7,7 +7,7 @@ ROOMS := base quota crypto raft wal shard peer proto store members bundle foreig
 	hook node node/conn node/api node/api/files node/files node/health node/jobs node/settings node/offline \
 	node/backup node/directory node/notify node/peers node/recovery node/removal node/send node/service node/support \
 	net listen sim sim/api \
-	jwt config/load outbound remote registry plugin fulltext http http/api http/auth http/client http/health http/manager http/metrics http/transfer service
+	jwt config/load outbound remote registry plugin fulltext http http/api http/auth http/client http/health http/manager http/metrics http/transfer http/validate service
 # Only wkim_service and wkim_config_load need these.  libwkim-node lacks them.
 SERVICE_ROOMS := jwt config/load outbound remote registry plugin fulltext http service
 

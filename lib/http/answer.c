@@ -354,17 +354,45 @@ static void answer_put_error(const struct wk_req *r, struct wk_jsonbuf *b, int s
     wk_jsonbuf_char(b, '}');
 }
 
-/* Client requests are safe to repeat, so an unknown outcome is 503 too. */
-static void answer_client_problem(struct wk_req *r, int status, const char *text)
+static const char *answer_code_of(int status)
 {
-    wk_answer_coded(r, status == 504 ? 503 : status,
-                    status == 403   ? "forbidden"
-                    : status == 404 ? "not_found"
-                    : status == 413 ? "too_large"
-                    : status == 425 ? "unavailable"
-                    : status >= 500 ? "unavailable"
-                                    : "invalid_request",
-                    text);
+    switch (status) {
+    case 401: return "unauthorized";
+    case 403: return "forbidden";
+    case 404: return "not_found";
+    case 408:
+    case 504: return "timeout";
+    case 409: return "conflict";
+    case 413: return "too_large";
+    case 425: return "unavailable";
+    case 429: return "rate_limited";
+    case 501: return "not_implemented";
+    default: return status >= 500 ? "unavailable" : "invalid_request";
+    }
+}
+
+/* `name` and `value` are a further member, which is left out if the value is NULL or empty. */
+static void answer_refusal(struct wk_req *r, int status, const char *code, const char *text,
+                           const char *name, const char *value)
+{
+    struct wk_jsonbuf b;
+
+    wk_jsonbuf_init(&b);
+    wk_jsonbuf_lit_u64(&b, "{\"status\":", (uint64_t)status);
+    wk_jsonbuf_member_cstr(&b, "code", code);
+    wk_jsonbuf_member_cstr(&b, "msg", text);
+    if (value && *value)
+        wk_jsonbuf_member_cstr(&b, name, value);
+    answer_put_error(r, &b, status, value && *value && strcmp(name, "detail") == 0 ? value : text);
+    wk_jsonbuf_char(&b, '}');
+    wk_answer_buf(r, status, WK_JSON_TYPE, &b);
+}
+
+const char *wk_answer_wording(const struct wk_req *r, const char *text)
+{
+    const char *english = wk_req_has_dialect(r) ? NULL : answer_english(text);
+
+    return english ? english : text;
 }
 
 void wk_answer_problem(struct wk_req *r, int status, const char *type, const char *text,
@@ -372,13 +400,20 @@ void wk_answer_problem(struct wk_req *r, int status, const char *type, const cha
 {
     struct wk_jsonbuf b;
 
+    text = wk_answer_wording(r, text);
     if (!detail || !*detail)
         detail = answer_english(text);
     if (wk_req_is_client(r)) {
-        answer_client_problem(r, status, detail ? detail : text);
+        /* Client requests are safe to repeat, so an unknown outcome is 503 too. */
+        status = status == 504 ? 503 : status;
+        wk_answer_coded(r, status, answer_code_of(status), detail ? detail : text);
         return;
     }
     answer_tell_refused(r, status, detail ? detail : text);
+    if (!wk_req_has_dialect(r)) {
+        answer_refusal(r, status, answer_code_of(status), text, "detail", detail);
+        return;
+    }
     wk_jsonbuf_init(&b);
     if (detail && *detail) {
         wk_jsonbuf_lit(&b, "{\"detail\":");
@@ -399,16 +434,14 @@ void wk_answer_problem(struct wk_req *r, int status, const char *type, const cha
 
 void wk_answer_coded(struct wk_req *r, int status, const char *code, const char *text)
 {
-    struct wk_jsonbuf b;
-
     answer_tell_refused(r, status, text);
-    wk_jsonbuf_init(&b);
-    wk_jsonbuf_lit_u64(&b, "{\"status\":", (uint64_t)status);
-    wk_jsonbuf_member_cstr(&b, "code", code);
-    wk_jsonbuf_member_cstr(&b, "msg", text);
-    answer_put_error(r, &b, status, text);
-    wk_jsonbuf_char(&b, '}');
-    wk_answer_buf(r, status, WK_JSON_TYPE, &b);
+    answer_refusal(r, status, code, text, NULL, NULL);
+}
+
+void wk_answer_invalid(struct wk_req *r, const char *field, const char *text)
+{
+    answer_tell_refused(r, 400, text);
+    answer_refusal(r, 400, "invalid_request", text, "field", field);
 }
 
 void wk_answer_error(struct wk_req *r, const char *text)
@@ -418,7 +451,10 @@ void wk_answer_error(struct wk_req *r, const char *text)
 
 void wk_answer_not_found(struct wk_req *r)
 {
-    wk_answer_text(r, 404, "text/plain", "404 page not found");
+    if (wk_req_has_dialect(r) || r->listener->side == WK_SIDE_DEMO)
+        wk_answer_text(r, 404, "text/plain", "404 page not found");
+    else
+        wk_answer_coded(r, 404, "not_found", "this port has no route with this method and path");
 }
 
 /* The library does not say which limit was exceeded, so the answer names none. */
@@ -443,7 +479,7 @@ void wk_answer_code(struct wk_req *r, int code, const char *detail)
         wk_answer_problem(r, 503, WK_JSON_TYPE, text, NULL);
     else if (code == WKIM_ETOOBIG)
         wk_answer_problem(r, 413, WK_JSON_TYPE, text, LIMITS_TEXT);
-    else if (r->failed_text)
+    else if (r->failed_text && wk_req_has_dialect(r))
         wk_answer_problem(r, 400, WK_JSON_TYPE, r->failed_text, text);
     else
         wk_answer_problem(r, 400, WK_JSON_TYPE, text, NULL);

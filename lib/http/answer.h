@@ -34,15 +34,20 @@ void wk_answer_redirect(struct wk_req *r, int status, const char *location);
 
 void wk_answer_ok(struct wk_req *r);                      /* 200 {"status":200} */
 void wk_answer_soft(struct wk_req *r, int status);        /* 200 {"status":n} */
-void wk_answer_error(struct wk_req *r, const char *text); /* 400 {"msg":text,"status":400} */
-/* {"msg":text,"status":status}; detail may be NULL. */
+void wk_answer_error(struct wk_req *r, const char *text); /* the next one with status 400 */
+/* As wk_answer_coded, with the code of the status.  A dialect gets {"msg":text,"status":status},
+ * of this type.  detail may be NULL. */
 void wk_answer_problem(struct wk_req *r, int status, const char *type, const char *text,
                        const char *detail);
 /* {"code":code,"msg":text,"status":status} */
 void wk_answer_coded(struct wk_req *r, int status, const char *code, const char *text);
-void wk_answer_not_found(struct wk_req *r); /* 404 page not found */
-/* A call failed with a library code: 503 for what may succeed later, 400 with the route's own text
- * (failed_text) or the library's otherwise. */
+/* 400 invalid_request, with the path of the field if that is not NULL. */
+void wk_answer_invalid(struct wk_req *r, const char *field, const char *text);
+/* A text of WuKongIM's (english.def) in English, unless a dialect is on. */
+const char *wk_answer_wording(const struct wk_req *r, const char *text);
+void wk_answer_not_found(struct wk_req *r); /* 404, for a path without a route */
+/* A call failed with a library code: 503 for what may succeed later, 400 otherwise.  A dialect
+ * has the route's own text (failed_text) before the library's. */
 void wk_answer_code(struct wk_req *r, int code, const char *detail);
 
 /* 1: the call failed, which is answered now; 0: go on with its reply. */

@@ -1,5 +1,5 @@
-/* JSON bodies into structs, by tables, with the rules of version 2: first value only, keys
- * without regard to case, null = default, integers in range, base64 for bytes. */
+/* Parses JSON bodies, and copies them into structs by tables.  The validator (validate/) runs
+ * between the two steps.  Case does not matter in names, and null leaves a member as it was. */
 #ifndef WK_HTTP_DECODE_H
 #define WK_HTTP_DECODE_H
 
@@ -70,29 +70,43 @@ struct wk_field {
     {#name, WK_FIELD_##kind, offsetof(type, name), NULL, 0, 0, flags}
 #define WK_COUNT(a) (sizeof(a) / sizeof((a)[0]))
 
-/* The members that a route reads; it ignores all others.  The row of the route names the body, so
- * that /docs shows exactly what the decoder reads. */
+/* The members that a route reads.  The row of the route names the body, so that /docs shows exactly
+ * what the validator accepts and the decoder reads. */
 struct wk_body {
-    const char *type; /* the struct in messages */
+    const char *type; /* the struct in a dialect's messages */
     const struct wk_field *fields;
     size_t n;
 };
 #define WK_BODY(name, type, fields)                                                                \
     const struct wk_body wk_body_##name = {type, fields, WK_COUNT(fields)}
 
-/* Decode the body as an object into the zeroed struct at out, to which the fields of `body` belong.
+/* Decode the validated body into the zeroed struct at out, to which the fields of `body` belong.
  * WKIM_OK, or the request has been answered. */
 int wk_decode_object(struct wk_req *r, const struct wk_body *body, void *out);
 /* Parses a long body on another thread and runs `then` afterwards.  0: the body is short,
  * nothing was done. */
 int wk_decode_ahead(struct wk_req *r, void (*then)(struct wk_req *r));
-/* Parses the body into the object r->root, which may be changed before wk_decode_object reads it.
+/* Parses the body into r->root, unless that is done.  With may_be_empty, no body counts as {}.
  * WKIM_OK, or the request has been answered. */
+int wk_decode_parse(struct wk_req *r, bool may_be_empty);
+/* The same for an object, which the caller may change before it is validated. */
 int wk_decode_root(struct wk_req *r);
-/* Finds the body's member with this name, which has an underscore; NULL if it is absent or null.
- * WKIM_OK, or why memory was refused.  It answers nothing, and leaves the body to the handler. */
-int wk_decode_peek(struct wk_req *r, const char *name, const json_t **out);
-/* After wk_decode_root: the body as it came if it had broken Unicode, which was replaced in
+/* Whether a body that does not decode gets WuKongIM's answer, which wk_decode_refuse gives. */
+bool wk_decode_speaks_go(const struct wk_req *r);
+int wk_decode_refuse(struct wk_req *r, const char *text);
+/* These two find a name in any case.  They return NULL if it is absent, or the member is null. */
+const struct wk_field *wk_field_find(const struct wk_field *fields, size_t n, const char *name);
+const json_t *wk_decode_member(const json_t *object, const char *name);
+/* Reads any form that a field of a number's kind may have.  False: v has none of them. */
+bool wk_decode_number(const struct wk_field *f, const json_t *v, uint64_t *out);
+
+/* The text is empty, and its pointer NULL, unless v is a string. */
+static inline wkim_slice wk_decode_text(const json_t *v)
+{
+    return (wkim_slice){(const uint8_t *)json_string_value(v), json_string_length(v)};
+}
+
+/* After parsing: the body as it came if it had broken Unicode, which was replaced in
  * r->root.  Otherwise it is empty. */
 wkim_slice wk_decode_broken_body(const struct wk_req *r);
 /* The body is an array of texts; *is_null tells null from []. */

@@ -2,74 +2,26 @@
 
 #include "base/json.h"
 #include "http/client/client.h"
-#include "http/route.h"
+#include "http/route_doc.h"
 #include "http/text.h"
 
 #include <wkim/hook.h>
 
+#include <stdio.h>
 #include <string.h>
-
-/* Turns an example of the table into text.  Macros in it are replaced, but true and false are
- * not. */
-#define JSON(...) TEXT(__VA_ARGS__)
-#define TEXT(...) #__VA_ARGS__
-#undef true
-#undef false
 
 #include "http/examples.def"
 
-/* What a name means. */
-struct term {
-    const char *name, *en, *zh;
-};
-#define NAMES(...) (const struct term[]){__VA_ARGS__, {0}}
-
-/* What routes.def says about a route beyond its handler. */
-struct doc {
-    const char *section, *section_zh; /* both set and nothing else: a heading */
-    const char *method, *path;
-    wk_handler handler;
-    const struct wk_body *body;
-    const char *en, *zh;   /* what it is for; the first sentence stands in lists */
-    const char *required;  /* required names of the body and the query */
-    const char *query;     /* parameters of the example, "a=1&b=2", those in the path included */
-    const char *more;      /* other parameters, with a value as an example */
-    const char *ask;       /* example of the body */
-    const char *answer;    /* answer to the example; not set: {"status":200} */
-    const char *page;      /* the answer with a limit, or with allow_partial, if it differs */
-    const char *maybe;     /* names that an answer need not have; "name?": it may be null */
-    const struct term *names; /* what names mean in this route; terms.def has the others */
-    const char *type;      /* of an answer that is not JSON; "": it has no body */
-    int status;            /* of the answer; 0: 200 */
-    const char *needs;     /* NULL, WK_OPEN or a grant, as in wk_route */
-    int open_answer;       /* the answer has more names than the example */
-    bool or_missing;       /* the answer may be {"status":404} instead, with HTTP status 200 */
-    uint8_t side;
-    struct {
-        int status;
-        const char *en, *zh;
-    } errors[4];
-};
-
-static const struct doc docs[] = {
-#define WK_SECTION(en, zh) {.section = en, .section_zh = zh},
-#define WK_ROUTE(side_, method_, path_, handler_, decode, needs_, body_, ...)                      \
-    {.side = WK_SIDE_##side_, .method = method_, .path = path_, .needs = needs_,                   \
-     .handler = handler_, .body = &wk_body_##body_, __VA_ARGS__},
-#include "http/routes.def"
-#undef WK_ROUTE
-};
-
 static const struct event {
     const char *name, *type;
-    struct doc doc;
+    struct wk_route_doc doc;
 } events[] = {
 #define WK_EVENT(name, type, ...) {name, type, {__VA_ARGS__}},
 #include "http/events.def"
 };
 
 /* Of all routes.  "scope.name" goes before "name". */
-static const struct term terms[] = {
+static const struct wk_term terms[] = {
 #define WK_TERM(name, en, zh) {name, en, zh},
 #define WK_OBJECT(name, example, maybe)
 #include "http/terms.def"
@@ -94,7 +46,7 @@ struct place {
     enum wk_http_side side;
     const char *scope; /* first segment of the path, or an object; without end */
     size_t scope_n;
-    const struct term *names; /* those of the route */
+    const struct wk_term *names; /* those of the route */
     const char *maybe; /* names that need not be there */
     json_t *known[WK_COUNT(objects)]; /* the examples of objects */
     const json_t *defined;            /* the one being described, which is no reference */
@@ -116,7 +68,7 @@ static int openapi_has_name(const char *list, const char *name, size_t n)
     return 0;
 }
 
-static const struct term *openapi_find_term(const char *scope, size_t scope_n, const char *name,
+static const struct wk_term *openapi_find_term(const char *scope, size_t scope_n, const char *name,
                                             size_t n)
 {
     for (size_t i = 0; i < WK_COUNT(terms); i++) {
@@ -142,7 +94,7 @@ static void openapi_put_text(struct wk_jsonbuf *b, const char *en, const char *z
 
 static void openapi_put_term(const struct place *at, const char *name, size_t n)
 {
-    const struct term *t = at->names;
+    const struct wk_term *t = at->names;
 
     while (t && t->name && !(strncmp(t->name, name, n) == 0 && t->name[n] == '\0'))
         t++;
@@ -172,8 +124,19 @@ static void openapi_mark_bytes(const struct place *at, const char *name)
         wk_jsonbuf_lit(at->b, ",\"format\":\"byte\",\"contentEncoding\":\"base64\"");
 }
 
+/* Whether `required` asks for the field in every request.  `parent` is "" at the top. */
+static bool openapi_is_required(const char *required, const char *parent, wkim_slice name)
+{
+    char term[100];
+    const int n = snprintf(term, sizeof(term), "%s%s%.*s=", parent, *parent ? "." : "", (int)name.n,
+                           (const char *)name.p);
+
+    return openapi_has_name(required, term, (size_t)n) ||
+           openapi_has_name(required, term, (size_t)n - 1);
+}
+
 static void openapi_put_fields(const struct place *at, const struct wk_field *fields, size_t n,
-                               const char *required)
+                               const char *required, const char *parent)
 {
     /* By enum wk_field_kind. */
     static const char *const types[] = {
@@ -203,7 +166,7 @@ static void openapi_put_fields(const struct place *at, const struct wk_field *fi
         if (f->kind == WK_FIELD_OBJECTS)
             wk_jsonbuf_lit(b, "\"type\":\"array\",\"items\":{");
         if (f->kind == WK_FIELD_OBJECTS || f->kind == WK_FIELD_OBJECT)
-            openapi_put_fields(at, f->sub, f->sub_count, NULL);
+            openapi_put_fields(at, f->sub, f->sub_count, required, f->name);
         else
             wk_jsonbuf_lit(b, types[f->kind]);
         if (f->kind == WK_FIELD_OBJECTS)
@@ -215,11 +178,9 @@ static void openapi_put_fields(const struct place *at, const struct wk_field *fi
     }
     wk_jsonbuf_chop(b, ',');
     wk_jsonbuf_char(b, '}');
-    if (!required)
-        return;
     wk_jsonbuf_lit(b, ",\"required\":[");
     for (size_t i = 0; i < n; i++) {
-        if (!openapi_has_name(required, fields[i].name, strlen(fields[i].name)) ||
+        if (!openapi_is_required(required, parent, wk_str(fields[i].name)) ||
             openapi_hides(at, fields[i].name))
             continue;
         wk_jsonbuf_cstr(b, fields[i].name);
@@ -378,7 +339,7 @@ static int openapi_is_in_path(const char *path, wkim_slice name)
 
 /* Describes the parameters of "a=1&b=x".  Those of the example have their value beside the schema,
  * the others within it. */
-static void openapi_put_parameters(const struct place *at, const struct doc *d, const char *list,
+static void openapi_put_parameters(const struct place *at, const struct wk_route_doc *d, const char *list,
                                    int other)
 {
     struct wk_jsonbuf *b = at->b;
@@ -394,7 +355,7 @@ static void openapi_put_parameters(const struct place *at, const struct doc *d, 
         /* JavaScript would round an id. */
         int is_number = wk_text_u64(value, &number) && !wk_text_equal(name, "message_id");
         int in_path = openapi_is_in_path(d->path, name);
-        int needed = in_path || openapi_has_name(d->required, (const char *)name.p, name.n);
+        int needed = in_path || openapi_is_required(d->required, "", name);
 
         wk_jsonbuf_lit(b, "{\"name\":");
         wk_jsonbuf_str(b, name);
@@ -411,7 +372,7 @@ static void openapi_put_parameters(const struct place *at, const struct doc *d, 
     }
 }
 
-static void openapi_put_example(const struct place *at, const struct doc *d)
+static void openapi_put_example(const struct place *at, const struct wk_route_doc *d)
 {
     json_t *example = wk_json_load(wk_str(d->ask ? d->ask : "{}"), 0, NULL);
     struct wk_buf text = {0};
@@ -427,7 +388,7 @@ static void openapi_put_example(const struct place *at, const struct doc *d)
     json_decref(example);
 }
 
-static void openapi_put_request(const struct place *at, const struct doc *d)
+static void openapi_put_request(const struct place *at, const struct wk_route_doc *d)
 {
     struct wk_jsonbuf *b = at->b;
 
@@ -438,7 +399,7 @@ static void openapi_put_request(const struct place *at, const struct doc *d)
     if (d->body == &wk_body_texts)
         wk_jsonbuf_lit(b, "\"type\":\"array\",\"minItems\":1,\"items\":{\"type\":\"string\"}");
     else
-        openapi_put_fields(at, d->body->fields, d->body->n, d->required ? d->required : "");
+        openapi_put_fields(at, d->body->fields, d->body->n, d->required, "");
     wk_jsonbuf_lit(b, "},\"example\":");
     openapi_put_example(at, d);
     wk_jsonbuf_lit(b, "}}},");
@@ -469,7 +430,7 @@ static void openapi_put_or_missing(struct place at, json_t *v)
     json_decref(both);
 }
 
-static void openapi_put_answer(const struct place *at, const struct doc *d)
+static void openapi_put_answer(const struct place *at, const struct wk_route_doc *d)
 {
     const char *answer = d->answer ? d->answer : JSON({"status": 200});
     struct wk_jsonbuf *b = at->b;
@@ -508,7 +469,8 @@ static const struct {
     int status;
     const char *name, *en, *zh;
 } common[] = {
-    {400, "Refused", "Something is missing or wrong; msg says what.", "缺少参数或参数有误，见 msg。"},
+    {400, "Refused", "A field is missing, unknown or wrong; msg says which.",
+     "字段缺失、未知或有误，见 msg。"},
     {401, "NoToken",
      "The header token lacks managerToken, or the generated token; msg says what to send. In a "
      "dialect, a server with a managerToken sends no body.",
@@ -521,7 +483,7 @@ static const struct {
      "结果未知。重发消息时必须使用相同的 client_msg_no。"},
 };
 
-/* As in WuKongIM, some errors have the type text/plain. */
+/* In the dialects, some errors have the type text/plain. */
 #define PROBLEM                                                                                    \
     JSON("content": {"application/json": {"schema": {"$ref": "#/components/schemas/Problem"}},     \
                      "text/plain": {"schema": {"$ref": "#/components/schemas/Problem"}}})
@@ -538,18 +500,18 @@ static const struct {
     JSON({"managerToken": {"type": "apiKey", "in": "header", "name": "token"},                     \
           "account": {"type": "http", "scheme": "bearer"}})
 
-static int openapi_is_open(const struct doc *d)
+static int openapi_is_open(const struct wk_route_doc *d)
 {
     return d->needs && !*d->needs;
 }
 
 /* As wk_auth_permits has it on this side. */
-static int openapi_is_for_accounts(const struct doc *d)
+static int openapi_is_for_accounts(const struct wk_route_doc *d)
 {
     return d->needs && *d->needs && strncmp(d->path, "/manager/v1/", 12) != 0;
 }
 
-static int openapi_is_common(const struct doc *d, int status)
+static int openapi_is_common(const struct wk_route_doc *d, int status)
 {
     for (size_t i = 0; i < WK_COUNT(d->errors); i++) {
         if (d->errors[i].status == status)
@@ -560,7 +522,7 @@ static int openapi_is_common(const struct doc *d, int status)
     return status != 413 || d->body != &wk_body_none;
 }
 
-static void openapi_put_responses(const struct place *at, const struct doc *d)
+static void openapi_put_responses(const struct place *at, const struct wk_route_doc *d)
 {
     struct wk_jsonbuf *b = at->b;
 
@@ -591,26 +553,12 @@ static void openapi_put_responses(const struct place *at, const struct doc *d)
     wk_jsonbuf_lit(b, "},");
 }
 
-/* The row that describes d: itself, or one with its handler and preferably its path.  NULL for the
- * console's pages. */
-static const struct doc *openapi_described(const struct doc *d)
-{
-    const struct doc *found = d->en ? d : NULL;
-
-    for (const struct doc *k = docs; !d->en && k < docs + WK_COUNT(docs); k++) {
-        if (k->en && (k->handler == d->handler || d->side == WK_SIDE_CLIENT) &&
-            (!found || strcmp(k->path, d->path) == 0))
-            found = k;
-    }
-    return found;
-}
-
-static void openapi_put_operation(struct place *at, const struct doc *row, const char *method,
+static void openapi_put_operation(struct place *at, const struct wk_route_doc *row, const char *method,
                                   const char *section)
 {
     struct wk_jsonbuf *b = at->b;
-    const struct doc *described = openapi_described(row);
-    struct doc merged = *described, *d = &merged;
+    const struct wk_route_doc *described = wk_route_doc_described(row);
+    struct wk_route_doc merged = *described, *d = &merged;
     const char *en = d->en, *end = strstr(en, ". ");
 
     merged.path = row->path;
@@ -654,40 +602,40 @@ static void openapi_put_operation(struct place *at, const struct doc *row, const
 
 /* ---- all of it ------------------------------------------------------------------------------- */
 
-static int openapi_is_shown(const struct place *at, const struct doc *d)
+static int openapi_is_shown(const struct place *at, const struct wk_route_doc *d)
 {
-    return d->path && d->side == at->side && openapi_described(d);
+    return d->path && d->side == at->side && wk_route_doc_described(d);
 }
 
 static int openapi_is_first(const struct place *at, size_t i)
 {
     for (size_t k = 0; k < i; k++) {
-        if (openapi_is_shown(at, &docs[k]) && strcmp(docs[k].path, docs[i].path) == 0)
+        if (openapi_is_shown(at, &wk_route_docs[k]) && strcmp(wk_route_docs[k].path, wk_route_docs[i].path) == 0)
             return 0;
     }
-    return openapi_is_shown(at, &docs[i]);
+    return openapi_is_shown(at, &wk_route_docs[i]);
 }
 
 static void openapi_put_paths(struct place *at)
 {
     const char *section = "";
 
-    for (size_t i = 0; i < WK_COUNT(docs); i++) {
-        if (docs[i].section)
-            section = docs[i].section;
+    for (size_t i = 0; i < wk_route_docs_count; i++) {
+        if (wk_route_docs[i].section)
+            section = wk_route_docs[i].section;
         else if (!openapi_is_first(at, i))
             continue;
-        if (docs[i].section)
+        if (wk_route_docs[i].section)
             continue;
         wk_jsonbuf_char(at->b, '"');
-        openapi_put_path(at->b, docs[i].path);
+        openapi_put_path(at->b, wk_route_docs[i].path);
         wk_jsonbuf_lit(at->b, "\":{");
-        for (size_t k = i; k < WK_COUNT(docs); k++) {
-            if (!openapi_is_shown(at, &docs[k]) || strcmp(docs[k].path, docs[i].path) != 0)
+        for (size_t k = i; k < wk_route_docs_count; k++) {
+            if (!openapi_is_shown(at, &wk_route_docs[k]) || strcmp(wk_route_docs[k].path, wk_route_docs[i].path) != 0)
                 continue;
-            if (strcmp(docs[k].method, "ANY") == 0)
-                openapi_put_operation(at, &docs[k], "GET", section);
-            openapi_put_operation(at, &docs[k], strcmp(docs[k].method, "GET") == 0 ? "GET" : "POST",
+            if (strcmp(wk_route_docs[k].method, "ANY") == 0)
+                openapi_put_operation(at, &wk_route_docs[k], "GET", section);
+            openapi_put_operation(at, &wk_route_docs[k], strcmp(wk_route_docs[k].method, "GET") == 0 ? "GET" : "POST",
                                   section);
         }
         wk_jsonbuf_chop(at->b, ',');
@@ -722,19 +670,19 @@ static void openapi_put_event(struct place *at, const struct event *e)
         openapi_put_value(at, body);
     wk_jsonbuf_member_cstr(b, "title", e->type);
     wk_jsonbuf_lit(b, "}}}},\"responses\":{\"200\":{");
-    openapi_put_answer(at, e->doc.answer ? &e->doc : &(struct doc){.type = ""});
+    openapi_put_answer(at, e->doc.answer ? &e->doc : &(struct wk_route_doc){.type = ""});
     wk_jsonbuf_lit(b, "}}}},");
     json_decref(body);
 }
 
 static void openapi_put_tags(struct wk_jsonbuf *b, enum wk_http_side side)
 {
-    for (size_t i = 0; i + 1 < WK_COUNT(docs); i++) {
-        if (!docs[i].section || docs[i + 1].side != side)
+    for (size_t i = 0; i + 1 < wk_route_docs_count; i++) {
+        if (!wk_route_docs[i].section || wk_route_docs[i + 1].side != side)
             continue;
         wk_jsonbuf_lit(b, "{\"name\":");
-        wk_jsonbuf_cstr(b, docs[i].section);
-        wk_jsonbuf_member_cstr(b, "x-name-zh", docs[i].section_zh);
+        wk_jsonbuf_cstr(b, wk_route_docs[i].section);
+        wk_jsonbuf_member_cstr(b, "x-name-zh", wk_route_docs[i].section_zh);
         wk_jsonbuf_lit(b, "},");
     }
     wk_jsonbuf_chop(b, ',');

@@ -12,6 +12,7 @@
 #include "http/metrics/metrics.h"
 #include "http/route.h"
 #include "http/text.h"
+#include "http/validate/validate.h"
 #include "node/cluster.h"
 #include "node/node.h"
 #include "node/health/ready.h"
@@ -20,7 +21,6 @@
 #include <stdlib.h>
 #include <string.h>
 
-#define NO_RIGHTS ", so it would not limit the request to that user's rights"
 #define TEXT_SHORT 2048 /* a longer head has its own memory, which counts for the connection */
 #define PAGES_PART 8    /* of limits.maxHttpRequests may be pages that wait */
 #define PAGE_PAUSE_US_MAX 50000
@@ -272,7 +272,7 @@ static int request_is_page_too_many(const struct wk_req *r)
 void wk_req_answer_busy(struct wk_req *r)
 {
     atomic_fetch_add_explicit(&r->thread->http->refused, 1, memory_order_relaxed);
-    if (wk_req_is_client(r))
+    if (wk_req_is_client(r) || !wk_req_has_dialect(r))
         wk_answer_coded(r, 503, "unavailable", "too many requests under way, try again");
     else
         wk_answer_text(r, 503, WK_TEXT_TYPE, "too many requests under way, try again\n");
@@ -417,7 +417,7 @@ void wk_req_next_page(struct wk_http_thread *t)
     STAILQ_REMOVE_HEAD(&t->pages, turn);
     t->n_pages--;
     if (r->conn || r->relayed)
-        r->route->handler(r);
+        wk_validate_and_handle(r);
     else
         r->answered = 1; /* nobody is there */
     wk_req_settle(r);
@@ -438,35 +438,6 @@ static int request_wait_for_turn(struct wk_req *r)
     return 1;
 }
 
-/* A route that ignored a login_uid would act with the back-end's rights.  WuKongIM's back-ends send
- * one to any route.  True: the request has been answered. */
-static bool request_refuse_ignored_user(struct wk_req *r)
-{
-    const json_t *user = NULL;
-    const char *why = NULL;
-
-    if (r->route->side != WK_SIDE_API || wk_req_has_dialect(r))
-        return false;
-    const int rc = wk_route_takes_user(r->route, false) ? WKIM_OK
-                                                        : wk_decode_peek(r, "login_uid", &user);
-    if (wk_req_query_has(r, "login_uid") && !wk_route_takes_user(r->route, true))
-        why = "this route takes no login_uid in its query" NO_RIGHTS;
-    else if (user &&
-             !(json_equal(user, json_object_get(r->root, "uid")) && wk_route_acts_as_uid(r->route)))
-        why = "this route takes no login_uid" NO_RIGHTS;
-    if (rc != WKIM_OK)
-        wk_answer_code(r, rc, NULL);
-    else if (why)
-        wk_answer_coded(r, 400, "invalid_request", why);
-    return rc != WKIM_OK || why;
-}
-
-static void request_call_handler(struct wk_req *r)
-{
-    if (!request_refuse_ignored_user(r))
-        r->route->handler(r);
-}
-
 static void request_run(struct wk_req *r)
 {
     wk_http_thread_hold(r->thread);
@@ -475,8 +446,8 @@ static void request_run(struct wk_req *r)
         return;
     if (wk_req_is_client(r))
         r->thread->http->client_api->handle(r);
-    else if (r->route->decode == WK_DECODE_NONE || !wk_decode_ahead(r, request_call_handler))
-        request_call_handler(r);
+    else if (!wk_validate_reads_body(r) || !wk_decode_ahead(r, wk_validate_and_handle))
+        wk_validate_and_handle(r);
 }
 
 void wk_req_resume(struct wk_req *r)
@@ -538,8 +509,7 @@ const char *wk_req_field(struct wk_req *r, const char *name)
     return text;
 }
 
-/* `text` without escapes, in memory of the request: 0 when an escape is bad or memory is out. */
-static int request_unescape_query(struct wk_req *r, wkim_slice text, wkim_slice *out)
+int wk_req_unescape(struct wk_req *r, wkim_slice text, wkim_slice *out)
 {
     *out = text;
     if (text.n == 0 || (!memchr(text.p, '%', text.n) && !memchr(text.p, '+', text.n)))
@@ -566,8 +536,8 @@ static int request_find_query(struct wk_req *r, const char *key, wkim_slice *val
             continue;
         if (!wk_text_split(pair, '=', &name, &v))
             name = pair;
-        if (request_unescape_query(r, name, &name) && wk_text_equal(name, key) &&
-            request_unescape_query(r, v, value))
+        if (wk_req_unescape(r, name, &name) && wk_text_equal(name, key) &&
+            wk_req_unescape(r, v, value))
             return 1;
     }
     return 0;

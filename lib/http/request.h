@@ -128,6 +128,8 @@ void *wk_req_alloc(struct wk_req *r, size_t n);
 
 /* Value of a field of the head, "" without it.  Lives as long as the request. */
 const char *wk_req_field(struct wk_req *r, const char *name);
+/* A part of the query without escapes, in memory of the request.  0: a bad escape, or no memory. */
+int wk_req_unescape(struct wk_req *r, wkim_slice text, wkim_slice *out);
 /* First value of a query key, decoded; empty when absent.  Lives as long as the request. */
 wkim_slice wk_req_query(struct wk_req *r, const char *key);
 int wk_req_query_has(struct wk_req *r, const char *key);

@@ -4,14 +4,14 @@
 
 #include "http/decode.h"
 
-/* How a body that does not decode is answered. */
+/* How a dialect answers a body that does not decode. */
 enum wk_decode {
     WK_DECODE_NONE,    /* no body */
     WK_DECODE_A,       /* application/json, decoder text */
     WK_DECODE_A_WRAP,  /* application/json, fixed text and decoder text */
     WK_DECODE_A_FIXED, /* application/json, fixed text */
     WK_DECODE_A_EXACT, /* as A; the body is passed on, so its numbers keep their text */
-    WK_DECODE_A_CODED, /* as A, with the code invalid_request */
+    WK_DECODE_A_CODED, /* as without a dialect */
     WK_DECODE_B,       /* text/plain, decoder text */
     WK_DECODE_B_FIXED  /* text/plain, fixed text */
 };
@@ -45,11 +45,6 @@ static inline int wk_route_is_open(const struct wk_route *route) /* NULL: no */
 bool wk_route_is_health(const struct wk_route *route); /* NULL: no */
 /* Whether a request may wait for memory and run again: it changes nothing, and is no probe. */
 bool wk_route_is_read(const struct wk_req *r);
-
-/* Whether the route reads a login_uid in its query, or in its body. */
-bool wk_route_takes_user(const struct wk_route *route, bool in_query);
-/* Whether the `uid` of its body names who acts: it has `enforce`, or clients may call it. */
-bool wk_route_acts_as_uid(const struct wk_route *route);
 
 /* Handlers and bodies, named in routes.def. */
 #define WK_ROUTE(side, method, path, handler, decode, needs, body, ...)                            \

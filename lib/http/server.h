@@ -156,6 +156,8 @@ struct wk_http_sends {
     _Atomic int64_t sync_until_ns;
 };
 
+#define WK_HTTP_IGNORED_MAX 100
+
 struct wk_http {
     wkim_node *node; /* borrowed */
     struct wk_http_host host;
@@ -188,6 +190,7 @@ struct wk_http {
     _Atomic int64_t memory;       /* bytes of requests under way, beside their bodies */
     _Atomic uint64_t bytes_in, bytes_out; /* bodies */
     _Atomic uint64_t failed_sends;
+    _Atomic uint64_t ignored[WK_HTTP_IGNORED_MAX]; /* hashes of names in the log, validate/names.c */
     struct wk_http_sends sends[WK_HTTP_SEND_CELLS];
     struct wk_http_cpu cpu;
     _Atomic uint64_t epoch;       /* the content epoch, api/epoch.c */

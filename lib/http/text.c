@@ -2,6 +2,7 @@
 
 #include <stdio.h>
 #include <string.h>
+#include <strings.h>
 #include <time.h>
 
 wkim_slice wk_text_slice(const char *s)
@@ -65,6 +66,19 @@ int wk_text_split(wkim_slice s, char c, wkim_slice *left, wkim_slice *right)
     *left = (wkim_slice){s.p, (size_t)(at - s.p)};
     *right = (wkim_slice){at + 1, s.n - left->n - 1};
     return 1;
+}
+
+int wk_text_bool(wkim_slice s, bool *out)
+{
+    static const char *const words[] = {"false", "true", "0", "1"};
+
+    for (size_t i = 0; i < sizeof(words) / sizeof(words[0]); i++) {
+        if (s.n == strlen(words[i]) && strncasecmp((const char *)s.p, words[i], s.n) == 0) {
+            *out = i % 2;
+            return 1;
+        }
+    }
+    return 0;
 }
 
 int wk_text_u64(wkim_slice s, uint64_t *out)

@@ -4,6 +4,8 @@
 
 #include <wkim/types.h>
 
+#include <stdbool.h>
+
 wkim_slice wk_text_slice(const char *s); /* NULL: empty */
 wkim_slice wk_text_trim(wkim_slice s);   /* white space at both ends */
 int wk_text_blank(wkim_slice s);         /* empty after trimming */
@@ -21,6 +23,8 @@ void wk_text_next_parameter(wkim_slice *query, wkim_slice *name, wkim_slice *val
 /* The whole of s as a decimal number; 0 and *out untouched when it is none or out of range. */
 int wk_text_u64(wkim_slice s, uint64_t *out);
 int wk_text_i64(wkim_slice s, int64_t *out);
+/* true or false in any case, or 1 or 0.  0 and *out untouched when s is none of them. */
+int wk_text_bool(wkim_slice s, bool *out);
 /* Numbers of a query: 0 when s is none, the nearest number when it is out of range. */
 uint64_t wk_text_query_u64(wkim_slice s);
 int64_t wk_text_query_i64(wkim_slice s);

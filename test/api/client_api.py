@@ -7,6 +7,7 @@ import urllib.parse
 
 import server as srv
 from access import SEARCH, text
+from fields import taken
 from test_jwt import SECRET, sign
 from updates import ROOM, User, b64, edit
 
@@ -63,7 +64,7 @@ class Caller:
         finally:
             connection.close()
         answer = json.loads(self.raw or "null")
-        assert response.status < 400 or (sorted(answer.keys() - {"reason"}), answer["status"]) == (["code", "msg", "status"], response.status)
+        assert response.status < 400 or (sorted(answer.keys() - {"reason", "field"}), answer["status"]) == (["code", "msg", "status"], response.status)
         return response.status, answer
 
     def ok(self, path, method="POST", **body):
@@ -104,15 +105,20 @@ class Scene:
         return message, cursor, file
 
     def body(self, path, channel):
-        """One body with the fields of all routes."""
+        """The fields that this route takes."""
+        return taken(path, self.body_of_all(path, channel), by_client=True)
+
+    def body_of_all(self, path, channel):
         message, cursor, file = self.things[channel["channel_type"]]
         if path == SEARCH:
             return {"payload": {"content": "plan"}}
         body = {**channel, **edit(message, text("changed")), "channels": [channel], "items": [channel], "msg_count": 9,
                 "message_seqs": [1, 2, 3], "client_msg_no": "stream", "from_uid": "insider", "include_private": 1,
-                "message_seq": 2, "last_message_seq": 2, "update_cursor": cursor, "include": ["reactions", "reads"],
+                "message_seq": 2, "last_message_seq": 2, "update_cursor": cursor, "include": ["reactions"],
                 "emoji": "+1", "on": True, "unread": 3, "pinned": True, "size": 1, "content_type": "a/b",
                 "file_ids": [file], "device_id": "phone", "provider": "fcm", "token": "abc", "enforce": False}
+        if path == "/channel/messageupdates":
+            return {**body, "include": ["reactions", "reads"]}
         if path == "/message/event":
             return {**body, "message_id": 0, "event_id": "2", "event_type": "stream.close"}
         return {**body, "payload": None} if path == "/message/revoke" else body

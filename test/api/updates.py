@@ -4,6 +4,7 @@ import json
 import re
 
 import wkproto
+from fields import taken
 
 ROOM = {"channel_id": "room", "channel_type": 2}
 RED = {"header": {"red_dot": 1}}    # Only a message with this flag counts as unread.
@@ -33,8 +34,8 @@ class User:
 
     def post(self, path, **body):
         channel = {} if path == "/message/sendbatch" else self.channel
-        named = {"login_uid": self.uid} if WITH_LOGIN_UID.fullmatch(path) else {}
-        request = {**named, **({"enforce": False} if UNCHECKED.fullmatch(path) else {}), **channel, **body}
+        unchecked = {"enforce": False} if UNCHECKED.fullmatch(path) else {}
+        request = {**taken(path, {"login_uid": self.uid, **unchecked, **channel}), **body}
         if request.get("enforce", True) is None:
             del request["enforce"]
         return self.server.post(path, request)

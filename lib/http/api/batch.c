@@ -44,7 +44,7 @@ static int batch_check_item(struct wk_req *r, const char *list, size_t i, const 
 
     if (!problem)
         return 1;
-    snprintf(text, sizeof(text), "%s[%zu]: %s", list, i, problem);
+    snprintf(text, sizeof(text), "%s[%zu]: %s", list, i, wk_answer_wording(r, problem));
     wk_answer_error(r, text);
     return 0;
 }
@@ -164,10 +164,6 @@ void wk_api_user_token_batch(struct wk_req *r)
 
     if (!s || !wk_decode_at_most(r, "users", s->users.n, ITEMS_MAX))
         return;
-    if (s->users.n == 0) {
-        wk_answer_error(r, "users不能为空！");
-        return;
-    }
     for (size_t i = 0; i < s->users.n; i++) {
         const struct wk_token_body *u = &((const struct wk_token_body *)s->users.p)[i];
 
@@ -208,7 +204,7 @@ static int batch_start_channel(struct wk_req *r, struct wk_http_call *c, size_t 
 {
     const struct batch *s = r->state;
     const struct wk_channel_body *b = &((const struct wk_channel_body *)s->channels.p)[i];
-    const json_t *json = json_array_get(json_object_get(r->root, "channels"), i);
+    const json_t *json = json_array_get(wk_decode_member(r->root, "channels"), i);
 
     return wk_req_try(c, batch_on_channel, wk_channel_body_set(r, b, json, c));
 }
@@ -219,10 +215,6 @@ void wk_api_channel_batch(struct wk_req *r)
 
     if (!s || !wk_decode_at_most(r, "channels", s->channels.n, ITEMS_MAX))
         return;
-    if (s->channels.n == 0) {
-        wk_answer_error(r, "channels不能为空！");
-        return;
-    }
     for (size_t i = 0; i < s->channels.n; i++) {
         struct wk_channel_body *b = &((struct wk_channel_body *)s->channels.p)[i];
 

@@ -18,12 +18,10 @@ static void channel_on_created(struct wk_http_call *c, const wkim_reply *reply)
         return;
     }
     r->failed_text = "添加订阅者失败！";
-    if (b->subscribers.n)
+    if (b->subscribers.n || b->reset == 1)
         wk_channel_list_start(r, WKIM_LIST_SUBSCRIBER,
                               b->reset == 1 ? WKIM_LIST_OP_SET : WKIM_LIST_OP_ADD, b,
                               &b->subscribers);
-    else if (b->reset == 1)
-        wk_channel_list_start(r, WKIM_LIST_SUBSCRIBER, WKIM_LIST_OP_CLEAR, b, NULL);
     else
         wk_answer_ok(r);
 }
@@ -58,14 +56,6 @@ void wk_api_channel_info(struct wk_req *r)
 
     if (wk_decode_object(r, &wk_body_channel_info, &b) != WKIM_OK)
         return;
-    if (wk_text_blank(b.channel_id)) {
-        wk_answer_error(r, WK_ID_BLANK);
-        return;
-    }
-    if (b.channel_type == 0) {
-        wk_answer_error(r, "频道类型错误！");
-        return;
-    }
     if (wk_channel_owner_problem(b.channel_id)) {
         wk_answer_error(r, wk_channel_owner_problem(b.channel_id));
         return;
@@ -125,13 +115,10 @@ static void channel_on_info(struct wk_http_call *c, const wkim_reply *reply)
 
 void wk_api_channel_info_get(struct wk_req *r)
 {
-    wkim_slice id;
-    uint8_t type;
-
-    if (wk_channel_query(r, &id, &type) == WKIM_OK)
-        wk_req_call(
-            &r->call, channel_on_info,
-            wkim_channel_get(wk_req_node(r), id, type, wk_req_queue(r), WKIM_TAG(&r->call)));
+    wk_req_call(&r->call, channel_on_info,
+                wkim_channel_get(wk_req_node(r), wk_req_query(r, "channel_id"),
+                                 wk_req_query_u8(r, "channel_type"), wk_req_queue(r),
+                                 WKIM_TAG(&r->call)));
 }
 
 void wk_api_channel_delete(struct wk_req *r)
@@ -144,7 +131,7 @@ void wk_api_channel_delete(struct wk_req *r)
         wk_answer_error(r, WK_PERSON_NO);
         return;
     }
-    /* No channel has a blank id or type 0: unknown, which is OK. */
+    /* A dialect lets a blank id and type 0 pass.  No channel has them: unknown, which is OK. */
     if (wk_text_blank(b.channel_id) || b.channel_type == 0) {
         wk_answer_ok(r);
         return;
@@ -161,22 +148,12 @@ void wk_api_channel_delete(struct wk_req *r)
 /* Checks that adding and removing subscribers have in common; 1: go on. */
 static int channel_check_subscribers(struct wk_req *r, struct wk_channel_body *b)
 {
-    if (wk_text_blank(b->channel_id)) {
-        wk_answer_error(r, WK_ID_BLANK);
-        return 0;
-    }
     const char *problem = wk_channel_name_problem(b->channel_id);
-    if (!problem)
-        problem = wk_channel_specs_problem(b);
     if (problem) {
         wk_answer_error(r, problem);
         return 0;
     }
     wk_strs_drop_blank(&b->subscribers);
-    if (b->subscribers.n == 0) {
-        wk_answer_error(r, "订阅者不能为空！");
-        return 0;
-    }
     if (b->channel_type == WKIM_CHANNEL_PERSON) {
         wk_answer_error(r, WK_PERSON_NO);
         return 0;
@@ -218,11 +195,7 @@ void wk_api_subscriber_remove_all(struct wk_req *r)
 
     if (wk_decode_object(r, &wk_body_channel_name, &b) != WKIM_OK)
         return;
-    if (b.channel_id.n == 0) {
-        wk_answer_error(r, WK_ID_EMPTY);
-    } else if (b.channel_type == 0) {
-        wk_answer_error(r, WK_TYPE_ZERO);
-    } else if (b.channel_type == WKIM_CHANNEL_PERSON) {
+    if (b.channel_type == WKIM_CHANNEL_PERSON) {
         wk_answer_error(r, "个人频道不支持此操作！");
     } else {
         r->failed_text = "移除所有订阅者失败！";
@@ -238,20 +211,12 @@ void wk_api_tmpchannel_set(struct wk_req *r)
 
     if (wk_decode_object(r, &wk_body_channel_temporary, &b) != WKIM_OK)
         return;
-    if (b.channel_id.n == 0) {
-        wk_answer_error(r, WK_ID_EMPTY);
-        return;
-    }
     const char *problem = wk_channel_name_problem(b.channel_id);
     if (problem) {
         wk_answer_error(r, problem);
         return;
     }
     wk_strs_drop_blank(&b.uids);
-    if (b.uids.n == 0) {
-        wk_answer_error(r, WK_UIDS_EMPTY);
-        return;
-    }
     b.channel_type = WKIM_CHANNEL_TEMP;
     wk_channel_list_start(r, WKIM_LIST_SUBSCRIBER, WKIM_LIST_OP_SET, &b, &b.uids);
 }

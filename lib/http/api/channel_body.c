@@ -21,7 +21,7 @@ const struct wk_field wk_channel_fields[WK_CHANNEL_FIELDS] = {
     F(ban, I64),            F(disband, I64),     F(send_ban, I64),
     F(allow_stranger, I64), F(history, STR),
     F(open, JSON),          F(slow_mode, JSON),
-    F(reset, I64),          F(subscribers, STRS), F(member_specs, JSON),
+    F(reset, I64),          F(subscribers, STRS),
 };
 static const struct wk_field delete_fields[] = {
     F(channel_id, STR),
@@ -30,7 +30,7 @@ static const struct wk_field delete_fields[] = {
 };
 static const struct wk_field subscriber_fields[] = {
     F(channel_id, STR),      F(channel_type, U8),  F(reset, I64),
-    F(temp_subscriber, I64), F(subscribers, STRS), F(member_specs, JSON),
+    F(temp_subscriber, I64), F(subscribers, STRS),
 };
 static const struct wk_field remove_fields[] = {
     F(channel_id, STR),
@@ -114,13 +114,27 @@ static int body_setting(const struct wk_channel_body *b, const json_t *v)
            : n < 0 || n > INT32_MAX ? INT32_MAX : (int)n;
 }
 
+/* Whether a setting asks for something that the channel's type does not have.  WuKongIM has neither
+ * setting, so in a dialect the name may be a back-end's own. */
+static bool body_is_misplaced(const struct wk_req *r, const json_t *setting, bool fits_type)
+{
+    const bool is_off = json_is_integer(setting) && json_integer_value(setting) == 0;
+
+    return setting && !is_off && !fits_type && !wk_req_has_dialect(r);
+}
+
 bool wk_channel_history_ready(struct wk_req *r, const struct wk_channel_body *b)
 {
     const int open = body_setting(b, b->open), slow_mode = body_setting(b, b->slow_mode);
     const int rc = open > 0 || slow_mode > 0 ? wk_room_check(wk_req_node(r), open, slow_mode) : 0;
+    const bool is_room = b->channel_type == WKIM_CHANNEL_LIVE;
     const bool is_flag = json_is_integer(b->open) && (uint64_t)json_integer_value(b->open) <= 1;
 
-    if (rc == WKIM_EINVAL)
+    if (body_is_misplaced(r, b->open, is_room || b->channel_type == WKIM_CHANNEL_INFO))
+        wk_answer_invalid(r, "open", "open is only for channel_type 6 and 9");
+    else if (body_is_misplaced(r, b->slow_mode, is_room))
+        wk_answer_invalid(r, "slow_mode", "slow_mode is only for channel_type 9");
+    else if (rc == WKIM_EINVAL)
         wk_answer_error(r, wkim_last_error()->text);
     else if (b->channel_type == WKIM_CHANNEL_INFO && b->open && !json_is_null(b->open) && !is_flag)
         wk_answer_error(r, "open must be 0 or 1");
@@ -135,22 +149,11 @@ bool wk_channel_history_ready(struct wk_req *r, const struct wk_channel_body *b)
 
 const char *wk_channel_body_problem(const struct wk_channel_body *b)
 {
-    if (wk_text_blank(b->channel_id))
-        return WK_ID_BLANK;
-    if (b->channel_type == 0)
-        return "频道类型错误！";
     if (wk_channel_name_problem(b->channel_id))
         return wk_channel_name_problem(b->channel_id);
     if (b->channel_type == WKIM_CHANNEL_PERSON && b->subscribers.n)
         return "不支持个人频道添加订阅者！";
-    return wk_channel_specs_problem(b);
-}
-
-const char *wk_channel_specs_problem(const struct wk_channel_body *b)
-{
-    return json_array_size(b->member_specs)
-               ? "WuKongIM 3's member_specs is not supported: list the uids in subscribers"
-               : NULL;
+    return NULL;
 }
 
 /* `open` of an info channel is its flag allow_stranger. */
@@ -174,7 +177,7 @@ static uint32_t body_flags(const struct wk_channel_body *b)
 
 static uint32_t body_if_omitted(const json_t *json, const char *name, uint32_t flag)
 {
-    return json_is_number(json_object_get(json, name)) ? 0 : flag;
+    return wk_decode_member(json, name) ? 0 : flag;
 }
 
 int wk_channel_body_set(struct wk_req *r, const struct wk_channel_body *b, const json_t *json,
@@ -215,6 +218,8 @@ void wk_channel_list_start(struct wk_req *r, int list, int op, const struct wk_c
         wk_answer_error(r, problem);
         return;
     }
+    if (op == WKIM_LIST_OP_SET && !uids->n)
+        op = WKIM_LIST_OP_CLEAR;
     wk_req_call(&r->call, wk_answer_ok_if_gone,
                 wkim_channel_list_change(wk_req_node(r), list, op, b->channel_id, b->channel_type,
                                          uids ? uids->p : NULL, uids ? uids->n : 0, wk_req_queue(r),
@@ -251,17 +256,7 @@ wkim_message_find wk_find_body_of(const struct wk_find_body *b)
                                .n_client_msg_nos = b->client_msg_nos.n};
 }
 
-int wk_channel_query(struct wk_req *r, wkim_slice *id, uint8_t *type)
-{
-    *id = wk_req_query(r, "channel_id");
-    *type = wk_req_query_u8(r, "channel_type");
-    if (!wk_text_blank(*id) && *type != 0)
-        return WKIM_OK;
-    wk_answer_error(r, wk_text_blank(*id) ? WK_ID_EMPTY : WK_TYPE_ZERO);
-    return WKIM_EINVAL;
-}
-
-int wk_message_query(struct wk_req *r, struct wk_message_named *out)
+void wk_message_query(struct wk_req *r, struct wk_message_named *out)
 {
     out->id = wk_req_query_i64(r, "message_id");
     out->no = wk_req_query(r, "client_msg_no");
@@ -273,5 +268,4 @@ int wk_message_query(struct wk_req *r, struct wk_message_named *out)
                                     .n_ids = out->id != 0,
                                     .client_msg_nos = &out->no,
                                     .n_client_msg_nos = out->id == 0 && out->no.n != 0};
-    return out->id != 0 || out->no.n != 0;
 }

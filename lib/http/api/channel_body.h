@@ -9,24 +9,18 @@
 #include <wkim/id.h>
 #include <wkim/message.h>
 
-#define WK_ID_BLANK "频道ID不能为空！"
 #define WK_ID_SPECIAL "频道ID不能包含特殊字符！"
 #define WK_ID_RESERVED "频道ID不能以____cmd结尾！"
-#define WK_ID_EMPTY "channel_id不能为空！"
-#define WK_TYPE_ZERO "频道类型不能为0！"
 #define WK_UIDS_EMPTY "uids不能为空！"
 #define WK_PERSON_NO "个人频道不支持添加订阅者！"
 
 struct wk_channel_body {
     wkim_slice channel_id, history;
     struct wk_strs subscribers, uids;
-    const json_t *member_specs, *open, *slow_mode;
+    const json_t *open, *slow_mode;
     int64_t large, ban, disband, send_ban, allow_stranger, reset, temp_subscriber, purge;
     uint8_t channel_type;
 };
-
-/* channel_id and channel_type of the query.  WKIM_OK, or the request has been answered. */
-int wk_channel_query(struct wk_req *r, wkim_slice *id, uint8_t *type);
 
 /* The message that a query names by message_id, or else by client_msg_no.  `find` borrows from
  * it. */
@@ -35,8 +29,7 @@ struct wk_message_named {
     wkim_slice no;
     wkim_message_find find;
 };
-/* 0: it names none. */
-int wk_message_query(struct wk_req *r, struct wk_message_named *out);
+void wk_message_query(struct wk_req *r, struct wk_message_named *out);
 
 /* A channel as lists of channels name it. */
 struct wk_channel_name {
@@ -66,10 +59,8 @@ bool wk_channel_history_ready(struct wk_req *r, const struct wk_channel_body *b)
 /* Starts writing the flags; `json` is the object that b was decoded from. */
 int wk_channel_body_set(struct wk_req *r, const struct wk_channel_body *b, const json_t *json,
                         struct wk_http_call *c);
-/* Why the body's member_specs is refused; NULL: it has none. */
-const char *wk_channel_specs_problem(const struct wk_channel_body *b);
 /* Of a channel that is created. */
-#define WK_CHANNEL_FIELDS 13
+#define WK_CHANNEL_FIELDS 12
 extern const struct wk_field wk_channel_fields[WK_CHANNEL_FIELDS];
 /* Start a change of a list; its answer is the OK object. */
 void wk_channel_list_start(struct wk_req *r, int list, int op, const struct wk_channel_body *b,

@@ -25,8 +25,7 @@ struct wk_chat_state {
     struct wk_jsonbuf members;
 };
 
-/* Takes the words of include_state.  The route offers the first `offered` parts.  Other words are
- * ignored, so a client can name a part that only later releases have. */
+/* Takes the words of include_state.  The route offers the first `offered` parts. */
 void wk_chat_state_choose(struct wk_chat_state *s, const struct wk_strs *words, size_t offered);
 /* Reads the chosen parts, and then calls `then`, unless the request fails. */
 void wk_chat_state_read(struct wk_req *r, struct wk_chat_state *s, const struct wk_chat *chat,

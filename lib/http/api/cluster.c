@@ -416,7 +416,7 @@ void wk_api_cluster_upgrade(struct wk_req *r)
 }
 
 struct remove_body {
-    uint64_t force;
+    int64_t force;
 };
 struct lead_body {
     uint64_t node_id;
@@ -436,7 +436,7 @@ struct migrate_body {
 };
 
 #define F(body, name, kind) WK_FIELD(struct body, name, kind)
-static const struct wk_field remove_fields[] = {F(remove_body, force, U64)};
+static const struct wk_field remove_fields[] = {F(remove_body, force, I64)};
 static const struct wk_field lead_fields[] = {F(lead_body, node_id, U64)};
 static const struct wk_field replicas_fields[] = {F(replicas_body, count, U64)};
 static const struct wk_field proceed_fields[] = {F(proceed_body, confirm, STR)};
@@ -542,8 +542,6 @@ static int cluster_has_replica(const struct wk_status_slot *slot, uint64_t node)
 static const char *cluster_refuse_migration(const struct wk_status_slot *slot,
                                             const struct migrate_body *b)
 {
-    if (!b->migrate_from || !b->migrate_to)
-        return "migrateFrom or migrateTo is 0";
     if (b->migrate_from == b->migrate_to)
         return "migrateFrom is equal to migrateTo";
     if (!cluster_has_replica(slot, b->migrate_from))

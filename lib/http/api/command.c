@@ -90,10 +90,6 @@ void wk_api_cmd_sync(struct wk_req *r)
     r->state = b;
     if (wk_decode_object(r, &wk_body_cmd_sync, b) != WKIM_OK)
         return;
-    if (wk_text_blank(b->uid)) {
-        wk_answer_error(r, "用户uid不能为空！");
-        return;
-    }
     if (b->limit < 0) {
         wk_answer_error(r, "limit不能为负数！");
         return;
@@ -117,14 +113,6 @@ void wk_api_cmd_syncack(struct wk_req *r)
     }
     if (wk_decode_object(r, &wk_body_cmd_syncack, &b) != WKIM_OK)
         return;
-    if (wk_text_blank(b.uid)) {
-        wk_answer_error(r, "用户UID不能为空！");
-        return;
-    }
-    if (b.last_message_seq == 0) {
-        wk_answer_error(r, "最后一次messageSeq不能为0！");
-        return;
-    }
     wk_req_call(&r->call, wk_answer_then_ok,
                 wkim_command_ack(wk_req_node(r), b.uid, b.last_message_seq, wk_req_queue(r),
                                  WKIM_TAG(&r->call)));
@@ -180,17 +168,13 @@ static const char *command_binding_problem(const struct cmd_body *b)
 {
     const int forms = !wk_text_blank(b->uid) + (b->uids.n > 0) + (b->subscribers.n > 0);
 
-    if (forms == 0)
-        return "用户uid不能为空！";
     if (forms > 1)
         return "give only one of uid, uids and subscribers";
     if (b->uids.n > BIND_USERS_MAX || b->subscribers.n > BIND_USERS_MAX)
         return "uids and subscribers can name at most 10000 users";
-    if (b->subscribers.n)
-        return wk_text_blank(b->channel_id) ? NULL : "subscribers cannot have a channel_id";
-    if (wk_text_blank(b->channel_id))
-        return "channel_id不能为空！";
-    return b->channel_type == 0 ? "频道类型不能为0！" : NULL;
+    if (b->subscribers.n && !wk_text_blank(b->channel_id))
+        return "subscribers cannot have a channel_id";
+    return NULL;
 }
 
 static void command_change_binding(struct wk_req *r, bool bind)

@@ -13,8 +13,6 @@
 
 #include <stddef.h>
 
-#define UID_EMPTY "uid cannot be empty"
-
 struct list_body {
     wkim_slice uid, cursor;
     int64_t limit, completed_coverage;
@@ -189,10 +187,6 @@ void wk_api_conversation_list(struct wk_req *r)
     if (wk_decode_object(r, &wk_body_conversation_list, &b) != WKIM_OK ||
         !conv_ready(r, &b))
         return;
-    if (wk_text_blank(b.uid)) {
-        wk_answer_error(r, UID_EMPTY);
-        return;
-    }
     if (b.limit < 0 || b.limit > WKIM_CONVERSATION_PAGE_MAX) {
         wk_answer_error(r, "limit must be 0 (default 100) to 1000");
         return;
@@ -239,24 +233,8 @@ void wk_api_conversation_retry(struct wk_req *r)
     if (wk_decode_object(r, &wk_body_conversation_retry, &b) != WKIM_OK ||
         !conv_ready(r, &b))
         return;
-    if (wk_text_blank(b.uid)) {
-        wk_answer_error(r, UID_EMPTY);
-        return;
-    }
-    if (b.channels.n == 0) {
-        wk_answer_error(r, "channels cannot be empty");
-        return;
-    }
     if (!wk_decode_at_most(r, "channels", b.channels.n, WKIM_CONVERSATION_PAGE_MAX))
         return;
-    const struct wk_channel_name *names = b.channels.p;
-
-    for (size_t i = 0; i < b.channels.n; i++) {
-        if (wk_text_blank(names[i].channel_id) || names[i].channel_type == 0) {
-            wk_answer_error(r, "channel_id or channel_type cannot be empty");
-            return;
-        }
-    }
     wkim_channel_pos *p = wk_channel_positions(r, &b.channels);
     const wkim_conversation_page page = {.size = sizeof(page), .uid = b.uid, .channels = p,
                                          .n_channels = b.channels.n,

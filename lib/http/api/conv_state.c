@@ -67,7 +67,7 @@ static void state_on_changed(struct wk_http_call *c, const wkim_reply *reply)
         wk_chat_state_read(c->req, &x->after, &x->chat, state_answer);
 }
 
-static void state_change(struct wk_req *r, change_fn *call, bool needs_seq)
+static void state_change(struct wk_req *r, change_fn *call)
 {
     struct state_body b = { .mute_until = MUTE_ABSENT };
     struct change *x = r->state = wk_req_alloc(r, sizeof(*x));
@@ -77,8 +77,7 @@ static void state_change(struct wk_req *r, change_fn *call, bool needs_seq)
         return;
     }
     r->state_free = state_free_change;
-    if (wk_decode_object(r, r->route->body, &b) != WKIM_OK ||
-        !wk_coded_require(r, !needs_seq || b.message_seq.present, "message_seq is required"))
+    if (wk_decode_object(r, r->route->body, &b) != WKIM_OK)
         return;
     wk_chat_state_choose(&x->after, &b.include_state, WK_STATE_CONVERSATION + 1);
     x->chat = (struct wk_chat){ b.uid, b.channel_id, b.channel_type, !json_is_false(b.enforce) };
@@ -105,17 +104,17 @@ static void state_change(struct wk_req *r, change_fn *call, bool needs_seq)
 
 void wk_api_conversation_settings(struct wk_req *r)
 {
-    state_change(r, wkim_conversation_configure, false);
+    state_change(r, wkim_conversation_configure);
 }
 
 void wk_api_conversation_clear(struct wk_req *r)
 {
-    state_change(r, wkim_conversation_clear, true);
+    state_change(r, wkim_conversation_clear);
 }
 
 void wk_api_conversation_read(struct wk_req *r)
 {
-    state_change(r, wkim_conversation_read, true);
+    state_change(r, wkim_conversation_read);
 }
 
 static void state_on_total(struct wk_http_call *c, const wkim_reply *reply)

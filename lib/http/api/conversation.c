@@ -13,8 +13,6 @@
 
 #include <stddef.h>
 
-#define UID_EMPTY "uid cannot be empty"
-#define CHANNEL_EMPTY "channel_id or channel_type cannot be empty"
 #define PAGE_SIZE_DEFAULT 100
 #define PAGE_SIZE_MAX 500
 #define SYNC_CHANNELS_COUNT 15
@@ -187,10 +185,6 @@ void wk_api_conversation_sync(struct wk_req *r)
         return;
     if (wk_decode_object(r, &wk_body_conversation_sync, &b) != WKIM_OK)
         return;
-    if (b.uid.n == 0) {
-        wk_answer_error(r, UID_EMPTY);
-        return;
-    }
     if (!wk_enforce_choose(r, WK_ENFORCE_V2_READ, &b.enforce, b.uid))
         return;
     const struct wk_sync_options how = { .catch_up = r->user.n != 0,
@@ -238,16 +232,8 @@ void wk_api_conversation_sync_channels(struct wk_req *r)
 
     if (wk_decode_object(r, &wk_body_conversation_sync_channels, &b) != WKIM_OK)
         return;
-    if (b.uid.n == 0) {
-        wk_answer_error(r, UID_EMPTY);
-        return;
-    }
     if (!wk_enforce_choose(r, WK_ENFORCE_V2_READ, &b.enforce, b.uid))
         return;
-    if (b.channels.n == 0) {
-        wk_answer_error(r, "channels cannot be empty");
-        return;
-    }
     if (!wk_decode_at_most(r, "channels", b.channels.n, SYNC_CHANNELS_MAX))
         return;
     wkim_channel_pos *p = wk_channel_positions(r, &b.channels);
@@ -296,38 +282,18 @@ void wk_api_conversation_channels(struct wk_req *r)
 
     if (wk_decode_object(r, &wk_body_conversation_uid, &b) != WKIM_OK)
         return;
-    if (b.uid.n == 0) {
-        wk_answer_error(r, UID_EMPTY);
-        return;
-    }
     wk_req_call(
         &r->call, conversation_on_channels,
         wkim_conversation_channels(wk_req_node(r), b.uid, wk_req_queue(r), WKIM_TAG(&r->call)));
 }
 
-/* Checks of the routes that change one conversation; each has its own uid text. */
-static int conversation_check_channel(struct wk_req *r, const char *uid_text,
-                                      const struct channel_body *b)
-{
-    if (b->uid.n == 0) {
-        wk_answer_error(r, uid_text);
-        return WKIM_EINVAL;
-    }
-    if (b->channel_id.n == 0 || b->channel_type == 0) {
-        wk_answer_error(r, CHANNEL_EMPTY);
-        return WKIM_EINVAL;
-    }
-    return WKIM_OK;
-}
-
 /* False: the request has been answered. */
-static bool conversation_read_move(struct wk_req *r, const char *uid_text,
-                                   enum wk_enforce_route route, struct wk_conversation_move *out)
+static bool conversation_read_move(struct wk_req *r, enum wk_enforce_route route,
+                                   struct wk_conversation_move *out)
 {
     struct channel_body b = {0};
 
     if (wk_decode_object(r, r->route->body, &b) != WKIM_OK ||
-        conversation_check_channel(r, uid_text, &b) != WKIM_OK ||
         !wk_enforce_choose(r, route, &b.enforce, b.uid))
         return false;
     *out = (struct wk_conversation_move){ b.uid, b.channel_id, b.channel_type,
@@ -345,7 +311,7 @@ void wk_api_clear_unread(struct wk_req *r)
 {
     struct wk_conversation_move m;
 
-    if (conversation_read_move(r, UID_EMPTY, WK_ENFORCE_V2_READ, &m))
+    if (conversation_read_move(r, WK_ENFORCE_V2_READ, &m))
         wk_req_call(
             &r->call, conversation_on_marked,
             wk_conversation_clear_unread(wk_req_node(r), &m, wk_req_queue(r), WKIM_TAG(&r->call)));
@@ -355,7 +321,7 @@ void wk_api_set_unread(struct wk_req *r)
 {
     struct wk_conversation_move m;
 
-    if (conversation_read_move(r, "UID cannot be empty", WK_ENFORCE_V2_READ, &m))
+    if (conversation_read_move(r, WK_ENFORCE_V2_READ, &m))
         wk_req_call(
             &r->call, conversation_on_marked,
             wk_conversation_set_unread(wk_req_node(r), &m, wk_req_queue(r), WKIM_TAG(&r->call)));
@@ -365,8 +331,7 @@ void wk_api_conversation_delete(struct wk_req *r)
 {
     struct channel_body b = {0};
 
-    if (wk_decode_object(r, &wk_body_conversation_name, &b) != WKIM_OK ||
-        conversation_check_channel(r, "Uid cannot be empty", &b) != WKIM_OK)
+    if (wk_decode_object(r, &wk_body_conversation_name, &b) != WKIM_OK)
         return;
     wk_req_call(&r->call, wk_answer_ok_if_gone,
                 wkim_conversation_delete(wk_req_node(r), b.uid, b.channel_id, b.channel_type,
@@ -383,7 +348,7 @@ void wk_api_conversation_activate(struct wk_req *r)
 {
     struct wk_conversation_move m;
 
-    if (conversation_read_move(r, UID_EMPTY, WK_ENFORCE_OURS, &m))
+    if (conversation_read_move(r, WK_ENFORCE_OURS, &m))
         wk_req_call(
             &r->call, conversation_on_activated,
             wk_conversation_activate(wk_req_node(r), &m, wk_req_queue(r), WKIM_TAG(&r->call)));

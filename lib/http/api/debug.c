@@ -90,17 +90,11 @@ static void debug_on_message(struct wk_http_call *c, const wkim_reply *reply)
 static void debug_read_message(struct wk_req *r)
 {
     struct wk_message_named m;
-    wkim_slice channel_id;
-    uint8_t channel_type;
     bool enforce;
 
-    if (wk_channel_query(r, &channel_id, &channel_type) != WKIM_OK ||
-        !wk_enforce_query(r, WK_ENFORCE_OURS, &enforce))
+    if (!wk_enforce_query(r, WK_ENFORCE_OURS, &enforce))
         return;
-    if (!wk_message_query(r, &m)) {
-        wk_answer_error(r, "message_id or client_msg_no is required");
-        return;
-    }
+    wk_message_query(r, &m);
     m.find.enforce = enforce ? 1 : WKIM_ENFORCE_OFF;
     wk_req_call(&r->call, debug_on_message,
                 wkim_message_get(wk_req_node(r), &m.find, wk_req_queue(r), WKIM_TAG(&r->call)));
@@ -136,10 +130,8 @@ static void debug_read_events(struct wk_req *r)
                                     .channel_type = wk_req_query_u8(r, "channel_type"),
                                     .include_private = 1};
 
-    if (wk_text_blank(range.channel_id))
-        wk_answer_error(r, "channel_id不能为空！");
-    else if (range.client_msg_no.n == 0)
-        wk_answer_error(r, "client_msg_no不能为空！");
+    if (range.client_msg_no.n == 0)
+        wk_answer_invalid(r, "client_msg_no", "client_msg_no is required");
     else
         wk_req_call(&r->call, debug_on_events,
                     wkim_event_sync(wk_req_node(r), &range, wk_req_queue(r), WKIM_TAG(&r->call)));

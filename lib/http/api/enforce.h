@@ -7,8 +7,8 @@
 /* Who has defined a route.  The dialect wukongim2 trusts the back-end on WuKongIM 2's reads. */
 enum wk_enforce_route { WK_ENFORCE_OURS, WK_ENFORCE_V2_READ };
 
-/* After the body is decoded, gives an absent *enforce its default: true if `uid` names a user.  A
- * request that meant to name one and did not is refused.  False: it has been answered. */
+/* After the body is decoded, gives an absent *enforce its default: true if `uid` names a user.
+ * False: it has been answered, because `enforce` has no user. */
 bool wk_enforce_choose(struct wk_req *r, enum wk_enforce_route route, const json_t **enforce,
                        wkim_slice uid);
 /* The same for the parameters `enforce` and `login_uid` of a query. */
@@ -19,12 +19,6 @@ uint8_t wk_enforce_value(const json_t *enforce);
  * replaces *channel_id by the stored id, and empties *login_uid.  False: it has been answered. */
 bool wk_enforce_drop_user(struct wk_req *r, wkim_slice *login_uid, wkim_slice *channel_id,
                           uint8_t channel_type);
-/* Decodes the body of a route on which the back-end acts unless a user is named, into `out`.  One
- * that meant to name a user must not get its own rights by mistake.  False: it is answered. */
-bool wk_decode_with_actor(struct wk_req *r, void *out, bool takes_uid);
-/* After decoding, refuses a member that misspells an absent field, such as expire_at for
- * expires_at.  Only for routes that had it from their first release.  False: it is answered. */
-bool wk_enforce_spelling(struct wk_req *r);
 /* The acting user: the decoded login_uid, or `otherwise` if the body lacks that member.  One that
  * is null, empty or no string names nobody, so that a mistake does not act as somebody else. */
 wkim_slice wk_enforce_actor(const struct wk_req *r, wkim_slice login_uid, wkim_slice otherwise);

@@ -16,8 +16,6 @@
 #include <stdlib.h>
 #include <string.h>
 
-#define CHANNEL_EMPTY "channel_id不能为空！"
-#define NO_EMPTY "client_msg_no不能为空！"
 #define LIMIT_MAX 2000
 
 struct event_body {
@@ -149,36 +147,17 @@ static void event_on_append_only(struct wk_http_call *c, const wkim_reply *reply
         event_on_coded(c, reply);
 }
 
-static const char *event_missing(const struct event_body *b)
-{
-    if (wk_text_blank(b->channel_id))
-        return CHANNEL_EMPTY;
-    if (wk_text_blank(b->client_msg_no))
-        return NO_EMPTY;
-    if (wk_text_blank(b->event_id))
-        return "event_id不能为空！";
-    return wk_text_blank(b->event_type) ? "event_type不能为空！" : NULL;
-}
-
 void wk_api_message_event(struct wk_req *r)
 {
     struct event_body b = {.text_offset = INT64_MIN};
     wkim_slice payload;
 
-    if (wk_decode_root(r) != WKIM_OK || wk_decode_object(r, &wk_body_event, &b) != WKIM_OK)
+    if (wk_decode_object(r, &wk_body_event, &b) != WKIM_OK)
         return;
-    const char *problem = event_missing(&b);
-
-    if (problem) {
-        wk_answer_error(r, problem);
-        return;
-    }
     if (!b.enforce && !wk_enforce_choose(r, WK_ENFORCE_OURS, &b.enforce, b.login_uid))
         return;
     const bool enforce = json_is_true(b.enforce), placed = b.text_offset != INT64_MIN;
 
-    if (enforce && !wk_decode_with_actor(r, &b, false))
-        return;
     const wkim_slice actor = enforce ? wk_enforce_actor(r, b.login_uid, b.from_uid) : WK_LIT("");
 
     if (!wk_coded_require(r, !enforce || !wk_text_blank(actor),
@@ -226,14 +205,6 @@ void wk_api_message_eventsync(struct wk_req *r)
     if (wk_decode_object(r, &wk_body_event_sync, &b) != WKIM_OK ||
         !wk_enforce_choose(r, WK_ENFORCE_OURS, &b.enforce, b.login_uid))
         return;
-    if (wk_text_blank(b.channel_id)) {
-        wk_answer_error(r, CHANNEL_EMPTY);
-        return;
-    }
-    if (wk_text_blank(b.client_msg_no)) {
-        wk_answer_error(r, NO_EMPTY);
-        return;
-    }
     if (b.limit < 0) {
         wk_answer_error(r, "limit不能为负数！");
         return;

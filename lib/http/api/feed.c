@@ -17,7 +17,6 @@
 #define POLL_US_MAX 200000u
 /* Large messages exceed their slot's share.  Beyond this total, slots wait for the next request. */
 #define ANSWER_BYTES_MAX ((size_t)32 << 20)
-#define NO_SLOT UINT32_MAX
 #define NO_NEWS "\"expired\":false,\"epoch_changed\":false,\"changes\":[]}"
 
 struct item {
@@ -225,14 +224,10 @@ static void feed_on_ack(struct wk_http_call *c, const wkim_reply *reply)
 
 void wk_api_feed_ack(struct wk_req *r)
 {
-    struct item it = { .slot = NO_SLOT, .cursor.n = SIZE_MAX };
+    struct item it = { 0 };
 
     if (wk_decode_object(r, &wk_body_feed_ack, &it) != WKIM_OK)
         return;
-    if (it.slot == NO_SLOT || it.cursor.n == SIZE_MAX) {
-        wk_answer_error(r, "slot and cursor are required");
-        return;
-    }
     const int rc = wk_req_try(&r->call, feed_on_ack,
                               wkim_feed_ack(wk_req_node(r), it.slot, it.consumer, it.cursor,
                                             wk_req_queue(r), WKIM_TAG(&r->call)));

@@ -72,11 +72,7 @@ static const struct file_body *file_decode(struct wk_req *r)
         return NULL;
     if (wk_slice_blank(b->login_uid))
         b->login_uid = b->uid;
-    if (file_is_avatar(b))
-        return b;
-    const bool valid = wk_coded_require(r, b->login_uid.n, "login_uid is required") &&
-                       wk_coded_require(r, b->channel_type, "channel_type is required");
-    return valid ? b : NULL;
+    return b;
 }
 
 static void file_call(struct wk_req *r, void (*then)(struct wk_http_call *, const wkim_reply *),
@@ -256,8 +252,7 @@ void wk_api_file_list(struct wk_req *r)
 
     while (b && kind <= WKIM_FILE_OTHER && !wk_slice_eq(b->kind, wk_str(kinds[kind])))
         kind++;
-    if (!b || !wk_coded_require(r, b->channel_type, "channel_type is required") ||
-        !wk_coded_require(r, kind <= WKIM_FILE_OTHER, "kind must be image, video, audio or other"))
+    if (!b || !wk_coded_require(r, kind <= WKIM_FILE_OTHER, "kind must be image, video, audio or other"))
         return;
     const uint32_t limit = b->limit < WKIM_FILE_PAGE_MAX ? (uint32_t)b->limit : WKIM_FILE_PAGE_MAX;
 

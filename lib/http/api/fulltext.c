@@ -7,12 +7,14 @@
 #include "http/decode.h"
 #include "http/route.h"
 
-/* For /docs only: fulltext/request.c reads the body, since C programs pass the same JSON. */
+/* For /docs and the validator: fulltext/request.c reads the body, since C programs pass the same JSON. */
 #define F(member, type) { .name = #member, .kind = WK_FIELD_##type }
+static const struct wk_field channel_fields[] = { F(channel_id, STR), F(channel_type, U8) };
+#define CHANNELS { .name = "channels", .kind = WK_FIELD_OBJECTS, .sub = channel_fields, .sub_count = 2 }
 #define FILTERS                                                                                    \
     F(payload, JSON), F(payload_types, I64S), F(from_uid, STR), F(channel_id, STR),                \
-        F(channel_type, U8), F(topic, STR), F(start_time, U64), F(end_time, U64), F(page, U32),    \
-        F(limit, U32), F(highlights, STRS), F(text, STR), F(channels, JSON)
+        F(channel_type, U8), F(topic, STR), F(start_time, U64), F(end_time, U64), F(page, I64),    \
+        F(limit, I64), F(highlights, STRS), F(text, STR), CHANNELS
 static const struct wk_field user_fields[] = { F(uid, STR), FILTERS };
 static const struct wk_field channels_fields[] = { FILTERS };
 WK_BODY(fulltext_user, "search", user_fields);

@@ -80,7 +80,7 @@ static bool group_decode(struct wk_req *r, struct group_body *b)
                               .mute_until = ABSENT,
                               .max_members = ABSENT,
                               .slow_mode = ABSENT };
-    if (!wk_decode_with_actor(r, b, false))
+    if (wk_decode_object(r, r->route->body, b) != WKIM_OK)
         return false;
     return wk_coded_require(
         r, b->channel_type == WKIM_CHANNEL_GROUP || b->channel_type == WKIM_CHANNEL_LIVE,
@@ -152,8 +152,7 @@ void wk_api_group_change(struct wk_req *r)
         return;
     const bool mutes = b.mute_until != ABSENT, limits = b.max_members != ABSENT;
     const bool slows = b.slow_mode != ABSENT;
-    if (!wk_coded_require(r, action != WKIM_GROUP_ROLE || mutes == !b.role.p,
-                          "give either role or mute_until") ||
+    if (!wk_coded_require(r, !mutes || !b.role.p, "give either role or mute_until, not both") ||
         !wk_coded_require(r, !limits || (b.max_members > 0 && b.max_members <= UINT32_MAX),
                           "max_members must be 1 to 4294967295") ||
         !wk_coded_require(r, !slows || b.slow_mode >= 0, "slow_mode must be 0 to 3600 seconds"))
@@ -191,7 +190,7 @@ void wk_client_room_clear(struct wk_req *r)
 {
     struct group_body b;
 
-    if (!group_decode(r, &b) || !wk_enforce_spelling(r))
+    if (!group_decode(r, &b))
         return;
     const wkim_group_request request = { .size = sizeof(request),
                                          .action = WKIM_GROUP_CLEAR,
@@ -341,7 +340,7 @@ void wk_api_group_mutes(struct wk_req *r)
 {
     struct group_body b;
 
-    if (group_decode(r, &b) && wk_enforce_spelling(r))
+    if (group_decode(r, &b))
         group_call(r, group_on_mutes,
                    wkim_group_mutes(wk_req_node(r), b.login_uid, b.channel_id, b.channel_type,
                                     b.cursor, b.limit && b.limit < PAGE_MAX ? b.limit : PAGE_MAX,
@@ -372,7 +371,7 @@ void wk_api_group_invitation(struct wk_req *r)
 {
     struct group_body b;
 
-    if (!group_decode(r, &b) || !wk_enforce_spelling(r) || !group_require_no_room(r, &b))
+    if (!group_decode(r, &b) || !group_require_no_room(r, &b))
         return;
     const wkim_group_request request = {
         .size = sizeof(request),
@@ -413,7 +412,7 @@ void wk_api_group_preview(struct wk_req *r)
 {
     struct group_body b;
 
-    if (group_decode(r, &b) && wk_enforce_spelling(r) && group_require_no_room(r, &b))
+    if (group_decode(r, &b) && group_require_no_room(r, &b))
         group_call(r, group_on_preview,
                    wkim_group_preview(wk_req_node(r), b.login_uid, b.channel_id, b.code,
                                       wk_req_queue(r), WKIM_TAG(&r->call)));

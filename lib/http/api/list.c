@@ -16,13 +16,9 @@ static void list_change(struct wk_req *r, int list, int op)
 
     if (wk_decode_object(r, &wk_body_channel_uids, &b) != WKIM_OK)
         return;
-    if (b.channel_id.n == 0)
-        wk_answer_error(r, WK_ID_EMPTY);
-    else if (list == WKIM_LIST_ALLOW && wk_channel_name_problem(b.channel_id))
+    if (list == WKIM_LIST_ALLOW && wk_channel_name_problem(b.channel_id))
         wk_answer_error(r, wk_channel_name_problem(b.channel_id));
-    else if (b.channel_type == 0)
-        wk_answer_error(r, WK_TYPE_ZERO);
-    else if (b.uids.n == 0 || wk_strs_any_blank(&b.uids))
+    else if (wk_strs_any_blank(&b.uids))
         wk_answer_error(r, WK_UIDS_EMPTY);
     else
         wk_channel_list_start(r, list, op, &b, &b.uids);
@@ -34,27 +30,17 @@ static void list_set(struct wk_req *r, int list)
 
     if (wk_decode_object(r, &wk_body_channel_uids, &b) != WKIM_OK)
         return;
-    if (wk_text_blank(b.channel_id))
-        wk_answer_error(r, WK_ID_BLANK);
-    else if (wk_strs_any_blank(&b.uids))
+    if (wk_strs_any_blank(&b.uids))
         wk_answer_error(r, WK_UIDS_EMPTY);
-    else if (b.uids.n)
-        wk_channel_list_start(r, list, WKIM_LIST_OP_SET, &b, &b.uids);
     else
-        wk_channel_list_start(r, list, WKIM_LIST_OP_CLEAR, &b, NULL);
+        wk_channel_list_start(r, list, WKIM_LIST_OP_SET, &b, &b.uids);
 }
 
 static void list_clear(struct wk_req *r, int list)
 {
     struct wk_channel_body b = {0};
 
-    if (wk_decode_object(r, &wk_body_channel_name, &b) != WKIM_OK)
-        return;
-    if (b.channel_id.n == 0)
-        wk_answer_error(r, WK_ID_EMPTY);
-    else if (b.channel_type == 0)
-        wk_answer_error(r, WK_TYPE_ZERO);
-    else
+    if (wk_decode_object(r, &wk_body_channel_name, &b) == WKIM_OK)
         wk_channel_list_start(r, list, WKIM_LIST_OP_CLEAR, &b, NULL);
 }
 
@@ -278,13 +264,11 @@ void wk_api_denylist(struct wk_req *r)
 
 void wk_api_subscribers(struct wk_req *r)
 {
-    wkim_slice id;
-    uint8_t type;
-
     if (wk_members_want_profiles(r))
         wk_client_subscribers(r);
-    else if (wk_channel_query(r, &id, &type) == WKIM_OK)
-        list_read(r, WKIM_LIST_SUBSCRIBER, SHAPE_UIDS, "subscribers", id, type);
+    else
+        list_read(r, WKIM_LIST_SUBSCRIBER, SHAPE_UIDS, "subscribers", wk_req_query(r, "channel_id"),
+                  wk_req_query_u8(r, "channel_type"));
 }
 
 static void list_cluster(struct wk_req *r, int list)

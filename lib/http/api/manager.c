@@ -95,12 +95,8 @@ void wk_api_manager_login(struct wk_req *r)
     wk_req_client(r, l->address);
     if (wk_decode_object(r, &wk_body_login, &l->body) != WKIM_OK)
         return;
-    if (wk_text_blank(l->body.password))
-        wk_answer_error(r, "密码不能为空");
-    else if (wk_text_blank(l->body.username))
-        wk_answer_error(r, "用户名不能为空");
-    else if (!wk_attempts_take(&h->attempts, l->address, l->body.username, wk_req_time_s(r)) ||
-             !wk_work_add(&h->workers, WK_WORK_PASSWORD, &l->work))
+    if (!wk_attempts_take(&h->attempts, l->address, l->body.username, wk_req_time_s(r)) ||
+        !wk_work_add(&h->workers, WK_WORK_PASSWORD, &l->work))
         wk_answer_problem(r, 429, WK_JSON_TYPE, "too many attempts", NULL);
     else
         r->calls++;

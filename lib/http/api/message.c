@@ -63,8 +63,8 @@ static const struct wk_field send_fields[] = {
     F(sync_once, I64),
     F(enforce, BOOL),
     F(login_uid, STR),
-    F(channel_id, STR),
     F(channel_type, U8),
+    F(channel_id, STR),
     F(is_stream, I64),
     WK_FIELD_WITH(struct send_body, tag_key, STR, WK_FIELD_TEXT),
     WK_FIELD_WITH(struct send_body, device_id, STR, WK_FIELD_TEXT),
@@ -75,12 +75,12 @@ static const struct wk_field send_fields[] = {
 };
 #undef F
 WK_BODY(message_send, "messageSendReq", send_fields);
-/* The first 13 fields: a batch ignores the others. */
-const struct wk_body wk_body_message_sendbatch = {"messageSendBatchReq", send_fields, 13};
+/* A batch has the first 14 fields. */
+const struct wk_body wk_body_message_sendbatch = {"messageSendBatchReq", send_fields, 14};
 static const struct send_body no_body = { .header.red_dot = RED_DOT_ABSENT,
                                           .red_dot = RED_DOT_ABSENT };
 
-static const char *message_reason_text(const wkim_reply *reply)
+static const char *message_reason_text(const struct wk_req *r, const wkim_reply *reply)
 {
     static const char *const texts[] = {
         [WKIM_REASON_UNKNOWN] = "unknown reason",
@@ -105,7 +105,7 @@ static const char *message_reason_text(const wkim_reply *reply)
         return wk_stages_refusal(reply);
     if (reason < 0 || (size_t)reason >= WK_COUNT(texts) || !texts[reason])
         return "the message was refused";
-    return texts[reason];
+    return wk_answer_wording(r, texts[reason]);
 }
 
 static uint8_t message_flags_of(const struct send_body *b)
@@ -233,9 +233,11 @@ static void message_on_sent(struct wk_http_call *c, const wkim_reply *reply)
     }
     wk_jsonbuf_init(&b);
     wk_jsonbuf_lit(&b, "{\"msg\":");
-    wk_jsonbuf_cstr(&b, message_reason_text(reply));
+    wk_jsonbuf_cstr(&b, message_reason_text(c->req, reply));
     wk_jsonbuf_lit(&b, ",\"reason\":");
     wk_jsonbuf_i64(&b, wkim_reply_reason(reply));
+    if (!wk_req_has_dialect(c->req))
+        wk_jsonbuf_member_cstr(&b, "code", outage ? "unavailable" : "send_refused");
     wk_jsonbuf_lit(&b, as_result ? ",\"message_id\":0,\"message_seq\":0}"
                        : outage  ? ",\"status\":503}"
                                  : ",\"status\":400}");
@@ -323,11 +325,11 @@ static wkim_slice message_unless_blank(wkim_slice s)
     return wk_text_blank(s) ? (wkim_slice){NULL, 0} : s;
 }
 
-static wkim_send message_send_of(const struct send_body *b)
+static wkim_send message_send_of(const struct wk_req *r, const struct send_body *b)
 {
     /* Version 2 has no such member and ignores its value; only callers with "wait":1 know version
      * 3. */
-    unsigned setting = b->wait == 1 ? b->setting : 0;
+    unsigned setting = b->wait == 1 || !wk_req_has_dialect(r) ? b->setting : 0;
 
     if (b->is_stream == 1)
         setting |= WKIM_SETTING_STREAM;
@@ -367,10 +369,25 @@ static const char *message_name_problem(const struct send_body *b)
                : NULL;
 }
 
+/* The system account's direct messages are in nobody's list of chats, so a caller who has only
+ * forgotten the sender must not get one.  False: the request has been answered. */
+static bool message_require_sender(struct wk_req *r, const wkim_send *s)
+{
+    const bool is_in_a_chat = !(s->flags & (WKIM_FLAG_NO_PERSIST | WKIM_FLAG_SYNC_ONCE));
+
+    if (s->channel_type != WKIM_CHANNEL_PERSON || !is_in_a_chat || s->from_uid.n ||
+        wk_req_has_dialect(r))
+        return true;
+    wk_answer_invalid(r, "from_uid",
+                      "from_uid is required for a stored direct message; " WKIM_SYSTEM_UID
+                      " sends it as the system account, which is in no list of chats");
+    return false;
+}
+
 /* False: the request has been answered. */
 static bool message_enforce_ready(struct wk_req *r, wkim_send s)
 {
-    const wkim_slice query = wk_req_query(r, "enforce");
+    const wkim_slice query = wk_req_query(r, "enforce"); /* A dialect's validator lets it pass. */
 
     if (!s.enforce && (wk_text_equal(query, "true") || wk_text_equal(query, "1")))
         wk_answer_error(r, "enforce belongs in the body of this route, not in its query");
@@ -423,10 +440,6 @@ void wk_api_message_send(struct wk_req *r)
     if (wk_decode_object(r, &wk_body_message_send, &b) != WKIM_OK || !message_take_user(r, &b))
         return;
     message_from_v3(&b, wk_req_options(r)->compat);
-    if (b.payload.n == 0) {
-        wk_answer_error(r, "payload不能为空！");
-        return;
-    }
     int has_channel = !wk_text_blank(b.channel_id);
 
     if (!has_channel)
@@ -442,7 +455,7 @@ void wk_api_message_send(struct wk_req *r)
         wk_answer_error(r, problem);
         return;
     }
-    wkim_send s = message_send_of(&b);
+    wkim_send s = message_send_of(r, &b);
 
     if (!has_channel) {
         s.channel_id = (wkim_slice){NULL, 0};
@@ -450,7 +463,7 @@ void wk_api_message_send(struct wk_req *r)
         s.subscribers = b.subscribers.p;
         s.n_subscribers = b.subscribers.n;
     }
-    if (!message_enforce_ready(r, s))
+    if (!message_enforce_ready(r, s) || !message_require_sender(r, &s))
         return;
     const int async = wk_req_options(r)->send_async || wk_req_query_i64(r, "async") == 1;
 
@@ -525,7 +538,7 @@ static void message_on_batch_sent(struct wk_http_call *c, const wkim_reply *repl
 
     item->message_id = wkim_reply_sent(reply)->message_id;
     if (code == WKIM_EDENIED)
-        item->failed = message_reason_text(reply);
+        item->failed = message_reason_text(c->req, reply);
     else if (code != WKIM_OK)
         item->failed = wkim_strerror(code);
     wk_many_next(&s->many, c);
@@ -535,13 +548,14 @@ static void message_batch_failed(struct wk_req *r, size_t i, int code)
 {
     struct batch *s = r->state;
 
-    s->items[i].failed = code == WKIM_EDENIED ? ID_NOT_VALID : wkim_strerror(code);
+    s->items[i].failed =
+        wk_answer_wording(r, code == WKIM_EDENIED ? ID_NOT_VALID : wkim_strerror(code));
 }
 
 static int message_batch_start(struct wk_req *r, struct wk_http_call *c, size_t i)
 {
     struct batch *s = r->state;
-    wkim_send send = message_send_of(&s->body);
+    wkim_send send = message_send_of(r, &s->body);
 
     send.channel_type = WKIM_CHANNEL_PERSON;
     send.channel_id = s->body.subscribers.p[i];
@@ -553,20 +567,9 @@ static int message_batch_start(struct wk_req *r, struct wk_http_call *c, size_t 
 
 /* A caller that names another type than a direct chat's expects `subscribers` to be its channels.
  * False: the request has been answered. */
-static bool message_require_direct(struct wk_req *r)
+static bool message_require_direct(struct wk_req *r, uint8_t channel_type)
 {
-    bool means_direct = true;
-    const char *name;
-    json_t *value;
-
-    json_object_foreach(r->root, name, value)
-    {
-        const double type = json_number_value(value);
-
-        if (strcasecmp(name, "channel_type") == 0 && !json_is_null(value))
-            means_direct &= json_is_number(value) && (!type || type == WKIM_CHANNEL_PERSON);
-    }
-    return wk_coded_require(r, means_direct,
+    return wk_coded_require(r, !channel_type || channel_type == WKIM_CHANNEL_PERSON,
                             "channel_type must be 1, because each subscriber gets a direct "
                             "message; use /message/send for other channels");
 }
@@ -581,7 +584,7 @@ void wk_api_message_sendbatch(struct wk_req *r)
     }
     s->body = no_body;
     if (wk_decode_object(r, &wk_body_message_sendbatch, &s->body) != WKIM_OK ||
-        !message_take_user(r, &s->body) || !message_require_direct(r))
+        !message_take_user(r, &s->body) || !message_require_direct(r, s->body.channel_type))
         return;
     size_t n = s->body.subscribers.n;
 
@@ -589,15 +592,7 @@ void wk_api_message_sendbatch(struct wk_req *r)
         wk_answer_error(r, "from_uid不能为空！");
         return;
     }
-    if (n == 0) {
-        wk_answer_error(r, "subscribers不能为空！");
-        return;
-    }
-    if (s->body.payload.n == 0) {
-        wk_answer_error(r, "payload不能为空！");
-        return;
-    }
-    if (!message_enforce_ready(r, message_send_of(&s->body)))
+    if (!message_enforce_ready(r, message_send_of(r, &s->body)))
         return;
     s->items = wk_req_alloc(r, n * sizeof(*s->items));
     if (!s->items) {

@@ -31,15 +31,29 @@ WK_BODY(plugin_user, "pluginUserReq", bind_fields);
 WK_BODY(plugin_node, "pluginReq", node_fields);
 
 /* Errors of plugins are HTTP 400 with a status of their own in the body. */
+/* As in WuKongIM, only the body has the real status. */
+static void plugin_refuse_with_400(struct wk_req *r, int status, const char *code, const char *text)
+{
+    struct wk_jsonbuf b;
+
+    wk_jsonbuf_init(&b);
+    wk_jsonbuf_lit_u64(&b, "{\"status\":", (uint64_t)status);
+    if (!wk_req_has_dialect(r))
+        wk_jsonbuf_member_cstr(&b, "code", code);
+    wk_jsonbuf_member_cstr(&b, "msg", text);
+    wk_jsonbuf_char(&b, '}');
+    wk_answer_buf(r, 400, WK_JSON_TYPE, &b);
+}
+
 void wk_api_plugin_refuse(struct wk_req *r, int code, wkim_slice cause)
 {
     char text[256];
 
     (void)snprintf(text, sizeof(text), "%.*s", (int)cause.n, cause.n ? (const char *)cause.p : "");
     if (code == WKIM_ENOTFOUND)
-        wk_answer_text(r, 400, WK_JSON_TYPE, "{\"msg\":\"plugin not found\",\"status\":404}");
+        plugin_refuse_with_400(r, 404, "not_found", "plugin not found");
     else if (code == WKIM_ESTOPPED)
-        wk_answer_text(r, 400, WK_JSON_TYPE, "{\"msg\":\"plugin offline\",\"status\":503}");
+        plugin_refuse_with_400(r, 503, "unavailable", "plugin offline");
     else if (r->failed_text && (code == WKIM_ETIMEOUT || code == WKIM_EPROTO))
         wk_answer_problem(r, code == WKIM_EPROTO ? 502 : 504, WK_JSON_TYPE, r->failed_text, text);
     else if (code == WKIM_EINVAL)
@@ -163,12 +177,8 @@ static void plugin_change_binding(struct wk_req *r, int kind)
 {
     struct plugin_body b = {0};
 
-    if (wk_decode_object(r, &wk_body_plugin_user, &b) != WKIM_OK)
-        return;
-    if (b.plugin_no.n && b.uid.n)
+    if (wk_decode_object(r, &wk_body_plugin_user, &b) == WKIM_OK)
         plugin_start_binding(r, &b, kind);
-    else
-        wk_answer_error(r, "plugin_no and uid is required");
 }
 
 void wk_api_plugin_bind(struct wk_req *r)
@@ -190,9 +200,7 @@ void wk_api_plugin_config(struct wk_req *r)
         return;
     const size_t n = b.config ? json_dumpb(b.config, NULL, 0, flags) : 0;
     char *text = wk_req_alloc(r, n + 1);
-    if (b.node_id == 0)
-        wk_answer_error(r, "node_id is required");
-    else if (!text || (n && json_dumpb(b.config, text, n, flags) != n))
+    if (!text || (n && json_dumpb(b.config, text, n, flags) != n))
         wk_answer_code(r, WKIM_ENOMEM, NULL);
     else
         wk_api_plugin_call(r, b.node_id, WK_PLUGINS_CONFIGURE, r->params[0], wk_text_slice(text),
@@ -203,13 +211,9 @@ void wk_api_plugin_uninstall(struct wk_req *r)
 {
     struct plugin_body b = {0};
 
-    if (wk_decode_object(r, &wk_body_plugin_node, &b) != WKIM_OK)
-        return;
-    if (b.plugin_no.n)
+    if (wk_decode_object(r, &wk_body_plugin_node, &b) == WKIM_OK)
         wk_api_plugin_call(r, b.node_id, WK_PLUGINS_UNINSTALL, b.plugin_no, wk_text_slice(""),
                            plugin_on_result);
-    else
-        wk_answer_error(r, "plugin_no is required");
 }
 
 void wk_api_update_plugin_no(struct wk_req *r)

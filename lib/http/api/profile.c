@@ -51,7 +51,7 @@ WK_BODY(user_privacy, "user_privacy", privacy_fields);
 WK_BODY(message_report, "message_report", report_fields);
 
 /* Returns the body, which is also r->state, or NULL after answering. */
-static const struct people_body *profile_decode(struct wk_req *r, bool needs_user)
+static const struct people_body *profile_decode(struct wk_req *r)
 {
     struct people_body *b = r->state = wk_req_alloc(r, sizeof(*b));
 
@@ -59,16 +59,13 @@ static const struct people_body *profile_decode(struct wk_req *r, bool needs_use
         wk_answer_code(r, WKIM_ENOMEM, NULL);
         return NULL;
     }
-    if (needs_user ? wk_decode_object(r, r->route->body, b) != WKIM_OK
-                   : !wk_decode_with_actor(r, b, true))
+    if (wk_decode_object(r, r->route->body, b) != WKIM_OK)
         return NULL;
     b->has_login_uid = b->login_uid.n > 0;
     if (!b->has_login_uid)
         b->login_uid = b->uid;
     const bool valid =
-        wk_coded_require(r,
-                         !wk_slice_blank(b->login_uid) || !(needs_user || json_is_true(b->enforce)),
-                         "login_uid is required") &&
+        wk_coded_require(r, b->login_uid.n || !json_is_true(b->enforce), "enforce needs login_uid") &&
         wk_coded_require(r, !b->uid.n || wk_slice_eq(b->uid, b->login_uid),
                          "uid and login_uid name different users") &&
         wk_coded_require(r, b->uids.n <= PAGE_MAX, "uids has more than 200 entries") &&
@@ -92,7 +89,7 @@ static bool profile_has_lists(struct wk_req *r)
 
 void wk_api_profile_set(struct wk_req *r)
 {
-    const struct people_body *b = profile_decode(r, false);
+    const struct people_body *b = profile_decode(r);
 
     if (!b)
         return;
@@ -112,10 +109,9 @@ void wk_api_profile_set(struct wk_req *r)
     const bool enforce = b->enforce ? json_is_true(b->enforce) : b->has_login_uid;
     const wkim_slice actor = group || enforce ? b->login_uid : WK_LIT("");
 
-    if (wk_coded_require(r, fields, "one of name, avatar, extra and name_locked is required"))
-        wk_coded_call(r, wk_coded_then_ok,
-                      wkim_profile_set(wk_req_node(r), actor, &p, fields, wk_req_queue(r),
-                                       WKIM_TAG(&r->call)));
+    wk_coded_call(
+        r, wk_coded_then_ok,
+        wkim_profile_set(wk_req_node(r), actor, &p, fields, wk_req_queue(r), WKIM_TAG(&r->call)));
 }
 
 void wk_profile_json(struct wk_jsonbuf *b, const wkim_profile *p)
@@ -168,7 +164,7 @@ static void profile_on_list(struct wk_http_call *c, const wkim_reply *reply)
 /* A direct chat among the channels stands for the peer. */
 void wk_api_profiles(struct wk_req *r)
 {
-    const struct people_body *b = profile_decode(r, false);
+    const struct people_body *b = profile_decode(r);
 
     if (!b || !wk_coded_require(r, !wk_strs_any_blank(&b->uids), "uids has a blank entry"))
         return;
@@ -197,9 +193,9 @@ void wk_api_profiles(struct wk_req *r)
 
 static void profile_block(struct wk_req *r, bool on)
 {
-    const struct people_body *b = profile_decode(r, true);
+    const struct people_body *b = profile_decode(r);
 
-    if (b && wk_coded_require(r, b->uids.n, "uids is required") && profile_has_lists(r))
+    if (b && profile_has_lists(r))
         wk_coded_call(r, wk_coded_then_ok,
                       wkim_user_block(wk_req_node(r), b->login_uid, b->uids.p, b->uids.n, on,
                                       wk_req_queue(r), WKIM_TAG(&r->call)));
@@ -246,7 +242,7 @@ void wk_profile_list_denied(struct wk_req *r, wkim_slice id, uint8_t type, wkim_
 
 void wk_api_user_blocked(struct wk_req *r)
 {
-    const struct people_body *b = profile_decode(r, true);
+    const struct people_body *b = profile_decode(r);
 
     if (b && profile_has_lists(r))
         wk_profile_list_denied(r, b->login_uid, WKIM_CHANNEL_PERSON, b->cursor, b->limit);
@@ -266,7 +262,7 @@ static void profile_on_privacy(struct wk_http_call *c, const wkim_reply *reply)
 
 void wk_api_user_privacy(struct wk_req *r)
 {
-    const struct people_body *b = profile_decode(r, true);
+    const struct people_body *b = profile_decode(r);
 
     if (!b || !profile_has_lists(r))
         return;
@@ -310,7 +306,7 @@ static void profile_on_presence(struct wk_http_call *c, const wkim_reply *reply)
 
 void wk_api_user_presence(struct wk_req *r)
 {
-    const struct people_body *b = profile_decode(r, true);
+    const struct people_body *b = profile_decode(r);
 
     if (b && profile_has_lists(r))
         wk_coded_call(r, profile_on_presence,
@@ -322,10 +318,9 @@ void wk_api_user_presence(struct wk_req *r)
 
 void wk_api_message_report(struct wk_req *r)
 {
-    const struct people_body *b = profile_decode(r, true);
+    const struct people_body *b = profile_decode(r);
 
-    if (b && wk_coded_require(r, b->channel_type, "channel_type is required") &&
-        wk_coded_require(r, b->message_id.value, "message_id is required"))
+    if (b)
         wk_coded_call(r, wk_coded_then_ok,
                       wkim_message_report(wk_req_node(r), b->login_uid, b->channel_id,
                                           b->channel_type, (int64_t)b->message_id.value, b->reason,

@@ -9,7 +9,7 @@
 
 struct push_body {
     wkim_push_device device; /* first, so that the offsets of its members hold */
-    const json_t *sandbox, *keys, *subscription;
+    const json_t *sandbox, *keys, *subscription, *expirationTime;
 };
 
 #define F(name, kind) WK_FIELD(wkim_push_device, name, kind)
@@ -26,6 +26,7 @@ static const struct wk_field register_fields[] = {
     WK_FIELD(struct push_body, sandbox, BOOL),
     WK_FIELD(struct push_body, keys, JSON),
     WK_FIELD(struct push_body, subscription, JSON),
+    WK_FIELD(struct push_body, expirationTime, JSON),
 };
 static const struct wk_field unregister_fields[] = { F(uid, STR), F(device_id, STR),
                                                      F(registered_ms, U64) };

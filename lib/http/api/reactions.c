@@ -22,8 +22,6 @@ unsigned wk_include_bits(const struct wk_strs *include)
             bits |= WK_INCLUDE_THREADS;
         else if (wk_text_equal(include->p[i], "joining"))
             bits |= WK_INCLUDE_JOINING;
-        else
-            bits |= WK_INCLUDE_UNKNOWN;
     }
     return bits;
 }

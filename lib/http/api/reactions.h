@@ -7,7 +7,7 @@
 #include <wkim/update.h>
 
 /* Words of `include` that the update cursor does not take.  Its own bits fit into one byte. */
-enum { WK_INCLUDE_THREADS = 0x100, WK_INCLUDE_JOINING = 0x200, WK_INCLUDE_UNKNOWN = 0x400 };
+enum { WK_INCLUDE_THREADS = 0x100, WK_INCLUDE_JOINING = 0x200 };
 /* The WKIM_INCLUDE_* and WK_INCLUDE_* bits of the words in the list. */
 unsigned wk_include_bits(const struct wk_strs *include);
 

@@ -21,7 +21,6 @@
 #include <stdlib.h>
 #include <strings.h>
 
-#define CHANNEL_EMPTY "channel_id不能为空"
 #define LIMIT_MAX 10000
 #define LIMIT_DEFAULT 100
 #define PAGE_BYTES_MIN 4096
@@ -166,14 +165,6 @@ void wk_api_messagesync(struct wk_req *r)
     if (wk_decode_object(r, &wk_body_messagesync, &b) != WKIM_OK)
         return;
     b.refuses_with_400 = read_refuses_with_400(r, b.enforce);
-    if (wk_text_blank(b.channel_id)) {
-        wk_answer_error(r, "channel_id不能为空！");
-        return;
-    }
-    if (wk_text_blank(b.login_uid)) {
-        wk_answer_error(r, "login_uid不能为空！");
-        return;
-    }
     if (!wk_enforce_choose(r, WK_ENFORCE_V2_READ, &b.enforce, b.login_uid))
         return;
     struct range_state *s = read_range_state(r, b.start_message_seq, b.end_message_seq);
@@ -262,10 +253,6 @@ static void read_last_of(struct wk_req *r, int with_message, int takes_pair)
 
     if (!wk_enforce_query(r, WK_ENFORCE_V2_READ, &enforce))
         return;
-    if (channel_id.n == 0) {
-        wk_answer_error(r, CHANNEL_EMPTY);
-        return;
-    }
     if (type == WKIM_CHANNEL_PERSON && wk_text_blank(login_uid) &&
         !(takes_pair && wk_channel_is_pair(type, channel_id))) {
         wk_answer_error(r, "login_uid不能为空");
@@ -365,17 +352,18 @@ void wk_api_messages(struct wk_req *r)
 
     if (!wk_enforce_choose(r, WK_ENFORCE_V2_READ, &b.enforce, b.login_uid))
         return;
-    if (wk_text_blank(b.channel_id)) {
-        wk_answer_error(r, CHANNEL_EMPTY "！");
-        return;
-    }
     struct range_state *s = read_range_state(r, 0, 0);
 
     if (!s)
         return;
     s->body.refuses_with_400 = refuses_with_400;
-    if ((b.channel_type == WKIM_CHANNEL_PERSON && wk_text_blank(b.login_uid)) ||
-        wk_find_body_names(&b) == 0) {
+    const bool lacks_user = b.channel_type == WKIM_CHANNEL_PERSON && wk_text_blank(b.login_uid);
+
+    if (lacks_user && !wk_req_has_dialect(r)) {
+        wk_answer_invalid(r, "login_uid", "login_uid is required with channel_type 1");
+        return;
+    }
+    if (lacks_user || wk_find_body_names(&b) == 0) {
         read_answer_empty_range(r);
         return;
     }
@@ -394,14 +382,6 @@ void wk_api_message(struct wk_req *r)
     if (wk_decode_object(r, &wk_body_message_find_one, &b) != WKIM_OK ||
         !wk_enforce_choose(r, WK_ENFORCE_V2_READ, &b.enforce, b.login_uid))
         return;
-    if (wk_text_blank(b.channel_id)) {
-        wk_answer_error(r, CHANNEL_EMPTY "！");
-        return;
-    }
-    if (b.channel_type == 0) {
-        wk_answer_error(r, "channel_type不能为0");
-        return;
-    }
     if (b.channel_type == WKIM_CHANNEL_PERSON && wk_text_blank(b.login_uid)) {
         wk_answer_error(r, "login_uid不能为空！");
         return;
@@ -433,18 +413,6 @@ void wk_api_message_byclientmsgno(struct wk_req *r)
 
     if (!wk_enforce_query(r, WK_ENFORCE_V2_READ, &enforce))
         return;
-    if (wk_text_blank(channel_id)) {
-        wk_answer_error(r, CHANNEL_EMPTY);
-        return;
-    }
-    if (type == 0) {
-        wk_answer_error(r, "channel_type不能为0");
-        return;
-    }
-    if (wk_text_blank(no)) {
-        wk_answer_error(r, "client_msg_no不能为空");
-        return;
-    }
     if (!enforce && type == WKIM_CHANNEL_PERSON && !wk_channel_is_pair(type, channel_id)) {
         wk_answer_soft(r, 404);
         return;

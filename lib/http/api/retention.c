@@ -43,15 +43,10 @@ WK_BODY(limits, "channelRetentionReq", limit_fields);
 static int retention_check_channel(struct wk_req *r, wkim_slice channel_id, uint8_t type,
                                    wkim_slice login)
 {
-    if (wk_text_blank(channel_id))
-        wk_answer_error(r, WK_ID_EMPTY);
-    else if (type == 0)
-        wk_answer_error(r, "channel_type不能为0");
-    else if (type == WKIM_CHANNEL_PERSON && wk_text_blank(login) &&
-             !wk_channel_is_pair(type, channel_id))
-        wk_answer_error(r, "login_uid不能为空！");
-    else
+    if (type != WKIM_CHANNEL_PERSON || !wk_text_blank(login) ||
+        wk_channel_is_pair(type, channel_id))
         return 1;
+    wk_answer_invalid(r, "channel_id", "channel_id must name both users of a direct chat, as a@b");
     return 0;
 }
 
@@ -88,18 +83,12 @@ void wk_api_message_delete(struct wk_req *r)
         !retention_check_channel(r, b.channel_id, b.channel_type, b.login_uid) ||
         !retention_is_backend(r, &b.enforce, &b.login_uid, &b.channel_id, b.channel_type))
         return;
-    size_t n = wk_find_body_names(&b);
-    if (n == 0) {
-        wk_answer_error(r, "message_seqs、message_ids、client_msg_nos不能都为空！");
-        return;
-    }
-    if (n > NAMES_MAX) {
-        wk_answer_error(r, "一次最多删除1000条消息！");
+    if (wk_find_body_names(&b) > NAMES_MAX) {
+        wk_answer_error(r, "at most 1000 messages can be deleted at once");
         return;
     }
     const wkim_message_find find = wk_find_body_of(&b);
 
-    r->failed_text = "删除消息失败！";
     wk_req_call(&r->call, retention_on_deleted,
                 wkim_message_delete(wk_req_node(r), &find, wk_req_queue(r), WKIM_TAG(&r->call)));
 }
@@ -126,11 +115,6 @@ void wk_api_messages_retention(struct wk_req *r)
         !retention_check_channel(r, b.channel_id, b.channel_type, b.login_uid) ||
         !retention_is_backend(r, &b.enforce, &b.login_uid, &b.channel_id, b.channel_type))
         return;
-    if (b.through_seq == 0) {
-        wk_answer_error(r, "through_seq不能为0！");
-        return;
-    }
-    r->failed_text = "删除历史消息失败！";
     wk_req_call(&r->call, retention_on_history,
                 wkim_history_delete(wk_req_node(r), b.login_uid, b.channel_id, b.channel_type,
                                     b.through_seq, wk_req_queue(r), WKIM_TAG(&r->call)));
@@ -160,7 +144,7 @@ void wk_api_channel_retention(struct wk_req *r)
         !retention_is_backend(r, &b.enforce, &b.login_uid, &b.channel_id, b.channel_type))
         return;
     if (b.max_age < INHERITED || b.max_messages < INHERITED || b.max_bytes < INHERITED) {
-        wk_answer_error(r, "max_age、max_messages、max_bytes不能小于-1！");
+        wk_answer_error(r, "max_age, max_messages and max_bytes cannot be less than -1");
         return;
     }
     const wkim_limits limits = { .size = sizeof(limits),
@@ -168,7 +152,6 @@ void wk_api_channel_retention(struct wk_req *r)
                                  .max_messages = retention_limit_of(b.max_messages),
                                  .max_bytes = retention_limit_of(b.max_bytes) };
 
-    r->failed_text = "设置消息保留策略失败！";
     wk_req_call(&r->call, wk_answer_then_ok,
                 wkim_limits_set(wk_req_node(r), b.login_uid, b.channel_id, b.channel_type, &limits,
                                 wk_req_queue(r), WKIM_TAG(&r->call)));

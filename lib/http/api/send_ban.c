@@ -50,10 +50,8 @@ static void ban_on_state(struct wk_http_call *c, const wkim_reply *reply)
 
 static const char *ban_problem(const struct ban *b, bool user)
 {
-    if (user && (wk_text_blank(b->uid) || wkim_uid_check(b->uid) != WKIM_ID_FINE))
-        return "uid is missing or invalid";
-    if (!user && (wk_text_blank(b->channel_id) || !b->channel_type))
-        return "channel_id and channel_type are required";
+    if (user && wkim_uid_check(b->uid) != WKIM_ID_FINE)
+        return "uid is too long or reserved, or has one of @ # &";
     if (b->channel_type == WKIM_CHANNEL_PERSON &&
         !wk_channel_is_pair(b->channel_type, b->channel_id))
         return "name a direct chat as a@b, or use /user/send_ban";
@@ -71,7 +69,6 @@ void wk_api_send_ban(struct wk_req *r)
         return;
     }
     if (sets) {
-        b->send_ban = -1;
         if (wk_decode_object(r, user ? &wk_body_user_send_ban : &wk_body_channel_send_ban, b) !=
             WKIM_OK)
             return;

@@ -473,10 +473,7 @@ void wk_api_messagesync_batch(struct wk_req *r)
         return;
     if (!m)
         wk_answer_code(r, WKIM_ENOMEM, NULL);
-    else if (wk_decode_object(r, &wk_body_messagesync_batch, m) != WKIM_OK)
-        return;
-    else if (wk_text_blank(m->login_uid))
-        wk_answer_error(r, "login_uid不能为空！");
-    else if (many_choose_views(r, &m->items))
+    else if (wk_decode_object(r, &wk_body_messagesync_batch, m) == WKIM_OK &&
+             many_choose_views(r, &m->items))
         many_start(r, m, &m->items, 0);
 }

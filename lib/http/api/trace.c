@@ -47,10 +47,7 @@ void wk_api_message_trace(struct wk_req *r)
     struct wk_message_named m;
     bool enforce;
 
-    if (!wk_message_query(r, &m)) {
-        wk_answer_error(r, "client_msg_no or message_id is missing");
-        return;
-    }
+    wk_message_query(r, &m);
     if (!wk_enforce_query(r, WK_ENFORCE_OURS, &enforce))
         return;
     m.find.enforce = enforce ? 1 : WKIM_ENFORCE_OFF;

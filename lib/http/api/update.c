@@ -45,9 +45,8 @@ BODY(channel_reads, );
 #undef BODY
 #undef F
 
-/* Returns the body, which is also r->state, or NULL after answering.  Without needs_user, the
- * back-end may leave out login_uid. */
-static const struct update_body *update_decode_fields(struct wk_req *r, bool needs_user)
+/* Returns the body, which is also r->state, or NULL after answering. */
+static const struct update_body *update_decode(struct wk_req *r)
 {
     struct update_body *b = r->state = wk_req_alloc(r, sizeof(*b));
 
@@ -55,34 +54,12 @@ static const struct update_body *update_decode_fields(struct wk_req *r, bool nee
         wk_coded_refuse(r, WKIM_ENOMEM, NULL, wkim_strerror(WKIM_ENOMEM));
         return NULL;
     }
-    const bool decoded = needs_user ? wk_decode_object(r, r->route->body, b) == WKIM_OK
-                                    : wk_decode_with_actor(r, b, false);
     const bool valid =
-        decoded &&
-        wk_coded_require(r, !needs_user || !wk_text_blank(b->login_uid), "login_uid is required") &&
-        wk_coded_require(r, !wk_text_blank(b->channel_id), "channel_id is required") &&
-        wk_coded_require(r, b->channel_type != 0, "channel_type is required") &&
+        wk_decode_object(r, r->route->body, b) == WKIM_OK &&
+        wk_coded_require(r, b->message_id.value <= INT64_MAX, "message_id must be below 2^63") &&
         wk_coded_require(r, b->limit <= WKIM_UPDATES_LIMIT_MAX, "limit must be at most 200");
 
     return valid ? b : NULL;
-}
-
-static const struct update_body *update_decode(struct wk_req *r)
-{
-    return update_decode_fields(r, true);
-}
-
-static bool update_require_message(struct wk_req *r, const struct update_body *b)
-{
-    return wk_coded_require(r, b->message_id.value && b->message_id.value <= INT64_MAX,
-                            "message_id is required and must be a positive 64-bit integer");
-}
-
-static const struct update_body *update_decode_with_message(struct wk_req *r)
-{
-    const struct update_body *b = update_decode(r);
-
-    return b && update_require_message(r, b) ? b : NULL;
 }
 
 /* ---- edit and recall ------------------------------------------------------------------------- */
@@ -134,16 +111,13 @@ void wk_api_message_update(struct wk_req *r)
 {
     if (!wk_epoch_ready(r))
         return;
-    const struct update_body *b = update_decode_with_message(r);
+    const struct update_body *b = update_decode(r);
 
-    if (!b || !wk_coded_require(r, b->expected_version.present, "expected_version is required") ||
-        !wk_coded_require(r, b->expected_content_epoch.present,
-                          "expected_content_epoch is required") ||
-        !wk_coded_require(r, b->request_id.n != 0, "request_id is required"))
+    if (!b)
         return;
     wkim_edit edit = update_edit_of(b, wk_req_options(r)->edit_window_ms);
 
-    edit.clear_file_ids = json_is_array(json_object_get(r->root, "file_ids"));
+    edit.clear_file_ids = b->file_ids.p != NULL;
     wk_coded_call(r, update_on_edited,
                   wkim_message_edit(wk_req_node(r), &edit, wk_req_queue(r), WKIM_TAG(&r->call)));
 }
@@ -152,7 +126,7 @@ void wk_api_message_revoke(struct wk_req *r)
 {
     if (!wk_epoch_ready(r))
         return;
-    const struct update_body *b = update_decode_with_message(r);
+    const struct update_body *b = update_decode(r);
 
     if (!b)
         return;
@@ -180,9 +154,9 @@ static wkim_react update_react_of(const struct update_body *b)
 
 void wk_api_message_reaction(struct wk_req *r)
 {
-    const struct update_body *b = update_decode_with_message(r);
+    const struct update_body *b = update_decode(r);
 
-    if (!b || !wk_coded_require(r, b->on != NULL, "on is required"))
+    if (!b)
         return;
     const wkim_react react = update_react_of(b);
 
@@ -210,7 +184,7 @@ static void update_on_users(struct wk_http_call *c, const wkim_reply *reply)
 
 void wk_api_message_reactions(struct wk_req *r)
 {
-    const struct update_body *b = update_decode_with_message(r);
+    const struct update_body *b = update_decode(r);
 
     if (!b)
         return;
@@ -224,10 +198,9 @@ void wk_api_message_reactions(struct wk_req *r)
 
 void wk_api_message_pin(struct wk_req *r)
 {
-    const struct update_body *b = update_decode_fields(r, false);
+    const struct update_body *b = update_decode(r);
 
-    if (!b || !wk_enforce_spelling(r) || !update_require_message(r, b) ||
-        !wk_coded_require(r, b->on != NULL, "on is required") ||
+    if (!b ||
         !wk_coded_require(r, b->login_uid.n || !json_is_true(b->enforce),
                           "enforce needs login_uid"))
         return;
@@ -248,7 +221,7 @@ void wk_api_channel_read(struct wk_req *r)
 {
     const struct update_body *b = update_decode(r);
 
-    if (b && wk_coded_require(r, b->message_seq.present, "message_seq is required"))
+    if (b)
         wk_coded_call(r, wk_coded_then_ok,
                       wkim_receipt_set(wk_req_node(r), b->login_uid, b->channel_id, b->channel_type,
                                        b->message_seq.value, wk_req_queue(r), WKIM_TAG(&r->call)));
@@ -340,9 +313,7 @@ void wk_api_message_updates(struct wk_req *r)
         return;
     const struct update_body *b = update_decode(r);
 
-    if (!b ||
-        !wk_coded_require(r, wk_include_bits(&b->include) <= UINT8_MAX,
-                          "include may contain only reactions, reads, deletions, streams and pins"))
+    if (!b)
         return;
     const wkim_updates_query query = { .size = sizeof(query),
                                        .login_uid = b->login_uid,

@@ -12,8 +12,6 @@
 
 #include <stddef.h>
 
-#define UID_EMPTY "uid不能为空！"
-
 struct quit_body {
     wkim_slice uid;
     int64_t device_flag;
@@ -54,10 +52,6 @@ static void user_on_token(struct wk_http_call *c, const wkim_reply *reply)
 
 const char *wk_token_body_problem(const struct wk_token_body *b)
 {
-    if (wk_text_blank(b->uid))
-        return UID_EMPTY;
-    if (b->token.n == 0)
-        return "token不能为空！";
     if (wkim_uid_check(b->uid) == WKIM_ID_SPECIAL)
         return "uid不能包含特殊字符！";
     if (wkim_uid_check(b->uid) == WKIM_ID_RESERVED)
@@ -90,10 +84,6 @@ void wk_api_user_device_quit(struct wk_req *r)
 
     if (wk_decode_object(r, &wk_body_device_quit, &b) != WKIM_OK)
         return;
-    if (wk_text_blank(b.uid)) {
-        wk_answer_error(r, UID_EMPTY);
-        return;
-    }
     int flag = b.device_flag == -1 ? -1 : (int)((uint64_t)b.device_flag & 0xFF);
 
     wk_req_call(
@@ -116,10 +106,6 @@ void wk_api_user_devices(struct wk_req *r)
 {
     wkim_slice uid = wk_req_query(r, "uid");
 
-    if (uid.n == 0) {
-        wk_answer_error(r, "uid cannot be empty");
-        return;
-    }
     wk_req_call(&r->call, user_on_devices,
                 wkim_user_devices(wk_req_node(r), uid, wk_req_queue(r), WKIM_TAG(&r->call)));
 }
@@ -179,13 +165,10 @@ void wk_api_user_systemuids_remove(struct wk_req *r)
 }
 
 /* Nodes of version 2 push their cache to each other with these two.  Here every node has the
- * accounts in the data of their slot.  There is no cache to change, so only the body is checked. */
+ * accounts in the data of their slot.  There is no cache to change, so the request is only validated. */
 void wk_api_user_systemuids_cache(struct wk_req *r)
 {
-    struct uids_body b = {0};
-
-    if (wk_decode_object(r, &wk_body_system_uids, &b) == WKIM_OK)
-        wk_answer_ok(r);
+    wk_answer_ok(r);
 }
 
 static void user_on_system_list(struct wk_http_call *c, const wkim_reply *reply)

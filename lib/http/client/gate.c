@@ -16,6 +16,7 @@
 #include "http/route.h"
 #include "http/text.h"
 #include "http/transfer/transfer.h"
+#include "http/validate/validate.h"
 
 #define KEYS_PAUSE_US 100000
 #define KEYS_WAIT_US 5000000
@@ -111,7 +112,7 @@ static void gate_pass(struct wk_req *r)
     else if (rc != WKIM_OK)
         wk_answer_code(r, rc, NULL);
     else if (!wk_req_reads_body(r))
-        r->route->handler(r);
+        wk_validate_and_handle(r);
     else if (!wk_decode_ahead(r, wk_client_restrict))
         wk_client_restrict(r);
 }

@@ -24,9 +24,9 @@ struct members {
 
 bool wk_members_want_profiles(struct wk_req *r)
 {
-    const wkim_slice value = wk_req_query(r, "include_profiles");
+    bool wanted;
 
-    return wk_head_same(value, "true") || wk_text_equal(value, "1");
+    return wk_text_bool(wk_req_query(r, "include_profiles"), &wanted) && wanted;
 }
 
 /* profiles may be NULL. */
@@ -168,11 +168,9 @@ void wk_client_subscribers(struct wk_req *r)
     const int64_t asked = wk_req_query_i64(r, "limit");
     const uint32_t limit = asked > 0 && asked < max ? (uint32_t)asked : max;
     const wkim_slice cursor = wk_req_query(r, "cursor");
-    wkim_slice id;
-    uint8_t type;
+    const wkim_slice id = wk_req_query(r, "channel_id");
+    const uint8_t type = wk_req_query_u8(r, "channel_type");
 
-    if (wk_channel_query(r, &id, &type) != WKIM_OK)
-        return;
     wk_req_call(&r->call, members_on_list,
                 wk_req_is_client(r)
                     ? wk_members_as(wk_req_node(r), r->user, id, type, cursor, limit,

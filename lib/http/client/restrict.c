@@ -9,6 +9,7 @@
 #include "http/answer.h"
 #include "http/api/enforce.h"
 #include "http/route.h"
+#include "http/validate/validate.h"
 
 static bool restrict_is_user(const char *name)
 {
@@ -21,23 +22,9 @@ bool wk_client_field_is_set(const char *name)
            strcasecmp(name, "notify_cmd") == 0 || strcasecmp(name, "device_flag") == 0;
 }
 
-static wkim_slice restrict_text(const json_t *v)
-{
-    return wk_slice(json_string_value(v), json_string_length(v));
-}
-
-static const struct wk_field *restrict_field(const struct wk_field *fields, size_t n,
-                                             const char *name)
-{
-    for (size_t i = 0; i < n; i++)
-        if (strcasecmp(fields[i].name, name) == 0)
-            return &fields[i];
-    return NULL;
-}
-
 static bool restrict_route_has(const struct wk_req *r, const char *name)
 {
-    return restrict_field(r->route->body->fields, r->route->body->n, name) != NULL;
+    return wk_field_find(r->route->body->fields, r->route->body->n, name) != NULL;
 }
 
 static bool restrict_refuse(struct wk_req *r, int status, const char *text)
@@ -56,10 +43,10 @@ static bool restrict_object(struct wk_req *r, json_t *object, const struct wk_fi
 
     json_object_foreach(object, key, v)
     {
-        const struct wk_field *f = restrict_field(fields, n, key);
+        const struct wk_field *f = wk_field_find(fields, n, key);
 
         if (restrict_is_user(key) && json_string_length(v) &&
-            !wk_slice_eq(restrict_text(v), r->user))
+            !wk_slice_eq(wk_decode_text(v), r->user))
             return restrict_refuse(r, 403, "the body names another user than X-WK-Uid");
         if (!f)
             continue;
@@ -97,8 +84,13 @@ static bool restrict_set_fields(struct wk_req *r)
     rc |= restrict_set(r, "enforce", json_true());
     rc |= restrict_set(r, "notify_cmd", json_boolean(r->thread->http->client_api->notify_cmd));
     rc |= restrict_set(r, "device_flag", json_integer(r->device_flag));
-    if (restrict_route_has(r, "page_size") &&
-        json_integer_value(json_object_get(r->root, "page")) <= 0) {
+    const json_t *page = wk_decode_member(r->root, "page");
+    const json_t *size = wk_decode_member(r->root, "page_size");
+    /* A value of another type stays, so that the validator refuses it. */
+    const bool asks_for_all = (!page || (json_is_integer(page) && json_integer_value(page) <= 0)) &&
+                              (!size || json_is_integer(size));
+
+    if (restrict_route_has(r, "page_size") && asks_for_all) {
         rc |= restrict_set(r, "page", json_integer(1));
         rc |= restrict_set(r, "page_size", json_integer(wk_quotas[WK_CLASS_USER].page_items));
     }
@@ -113,15 +105,12 @@ static void restrict_on_access(struct wk_http_call *c, const wkim_reply *reply)
 
 static void restrict_reader(struct wk_req *r)
 {
-    const wkim_slice id = restrict_text(json_object_get(r->root, "channel_id"));
+    const wkim_slice id = wk_decode_text(json_object_get(r->root, "channel_id"));
     const json_int_t type = json_integer_value(json_object_get(r->root, "channel_type"));
 
-    if (!id.n || type < 1 || type > UINT8_MAX)
-        wk_answer_error(r, "channel_id and channel_type are required");
-    else
-        wk_req_call(&r->call, restrict_on_access,
-                    wkim_access_check(wk_req_node(r), r->user, id, (uint8_t)type, WKIM_ACTION_READ,
-                                      wk_req_queue(r), WKIM_TAG(&r->call)));
+    wk_req_call(&r->call, restrict_on_access,
+                wkim_access_check(wk_req_node(r), r->user, id, (uint8_t)type, WKIM_ACTION_READ,
+                                  wk_req_queue(r), WKIM_TAG(&r->call)));
 }
 
 static void restrict_by_handler(struct wk_req *r)
@@ -195,5 +184,5 @@ void wk_client_restrict(struct wk_req *r)
     if (wk_decode_root(r) == WKIM_OK &&
         restrict_object(r, r->root, r->route->body->fields, r->route->body->n) &&
         restrict_set_fields(r))
-        wk_client_row_of(r)->rule(r);
+        wk_validate(r, wk_client_row_of(r)->rule);
 }

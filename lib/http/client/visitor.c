@@ -11,6 +11,7 @@
 #include "http/api/coded.h"
 #include "http/route.h"
 #include "http/text.h"
+#include "http/validate/validate.h"
 #include "node/service/rooms.h"
 
 #define BODY_BYTES_MAX 16384
@@ -91,16 +92,11 @@ static void visitor_on_room(struct wk_http_call *c, const wkim_reply *reply)
     if (wk_coded_failed(c, reply))
         return;
     if (!wk_req_reads_body(r))
-        r->route->handler(r);
+        wk_validate_and_handle(r);
     else if (visitor_calls(r, "/profiles") && !visitor_keep_senders(r, reply))
         wk_answer_code(r, WKIM_ENOMEM, NULL);
     else
         wk_client_restrict(r);
-}
-
-static wkim_slice visitor_text(const json_t *v)
-{
-    return wk_slice(json_string_value(v), json_string_length(v));
 }
 
 /* uids: the JSON array of those who may have written in the room, or NULL. */
@@ -111,7 +107,7 @@ static void visitor_check_room(struct wk_req *r, wkim_slice channel_id, const js
     if (!wk_decode_at_most(r, "uids", json_array_size(uids), wk_quotas[WK_CLASS_USER].page_items))
         return;
     for (size_t i = 0; i < json_array_size(uids); i++)
-        wk_buf_str(&list, visitor_text(json_array_get(uids, i)));
+        wk_buf_str(&list, wk_decode_text(json_array_get(uids, i)));
     wk_coded_call(r, visitor_on_room,
                   list.oom
                       ? WKIM_ENOMEM
@@ -127,7 +123,7 @@ static void visitor_get(struct wk_req *r)
     if (type.n && !wk_text_equal(type, "9"))
         visitor_refuse(r);
     else if (visitor_calls(r, "/route"))
-        r->route->handler(r);
+        wk_validate_and_handle(r);
     else
         visitor_check_room(r, wk_req_query(r, "channel_id"), NULL);
 }
@@ -143,7 +139,7 @@ static void visitor_post(struct wk_req *r)
     if (json_integer_value(json_object_get(r->root, "channel_type")) != WKIM_CHANNEL_LIVE)
         visitor_refuse(r);
     else
-        visitor_check_room(r, visitor_text(json_object_get(r->root, "channel_id")),
+        visitor_check_room(r, wk_decode_text(json_object_get(r->root, "channel_id")),
                            visitor_calls(r, "/profiles") ? json_object_get(r->root, "uids") : NULL);
 }
 

@@ -16,18 +16,13 @@ struct channel_body {
 };
 #define F(name, kind) WK_FIELD(struct channel_body, name, kind)
 static const struct wk_field flag_fields[] = { F(channel_id, STR), F(channel_type, U8),
-                                               F(ban, JSON),       F(disband, JSON),
-                                               F(send_ban, JSON),  F(allow_stranger, JSON) };
+                                               F(ban, BOOL),       F(disband, BOOL),
+                                               F(send_ban, BOOL),  F(allow_stranger, BOOL) };
 static const struct wk_field member_fields[] = { F(channel_id, STR), F(channel_type, U8),
                                                  F(list, STR), F(uids, STRS) };
 #undef F
 WK_BODY(manager_flags, "flags", flag_fields);
 WK_BODY(manager_members, "members", member_fields);
-
-static bool channels_named(struct wk_req *r, wkim_slice id, uint8_t type)
-{
-    return wk_param_required(r, "channel_id", id.n) && wk_param_required(r, "channel_type", type);
-}
 
 wkim_search_query wk_one_channel_query(wkim_slice channel_id, uint8_t channel_type)
 {
@@ -103,8 +98,7 @@ static void channels_find_one(struct wk_req *r)
     struct wk_page *page = wk_page_new(r, 0);
     wkim_search_query query;
 
-    if (!page || !wk_param_query(r, WKIM_SEARCH_CHANNELS, &query) ||
-        !channels_named(r, query.channel_id, query.channel_type))
+    if (!page || !wk_param_query(r, WKIM_SEARCH_CHANNELS, &query))
         return;
     query = wk_one_channel_query(query.channel_id, query.channel_type);
     wk_page_search(page, &query, channels_answer_one);
@@ -115,17 +109,12 @@ void wk_manager_channel(struct wk_req *r)
     wk_group_load(r, WK_LIT(""), WK_LIT(""), channels_find_one);
 }
 
-bool wk_flag_change_add(struct wk_page *page, const char *name, const json_t *value, uint32_t flag)
+void wk_flag_change_add(struct wk_page *page, const json_t *value, uint32_t flag)
 {
     struct wk_flag_change *change = page->own;
 
-    if (value && !json_is_boolean(value)) {
-        wk_page_refuse(page->req, 400, "%s must be true or false", name);
-        return false;
-    }
     change->set |= json_is_true(value) ? flag : 0;
     change->clear |= json_is_false(value) ? flag : 0;
-    return true;
 }
 
 static void channels_flags_stored(struct wk_http_call *c, const wkim_reply *reply)
@@ -173,17 +162,15 @@ void wk_manager_channel_flags(struct wk_req *r)
     struct wk_page *page = wk_page_new(r, sizeof(struct wk_flag_change));
     struct channel_body body = { 0 };
 
-    if (!page || wk_decode_object(r, &wk_body_manager_flags, &body) != WKIM_OK ||
-        !channels_named(r, body.channel_id, body.channel_type))
+    if (!page || wk_decode_object(r, &wk_body_manager_flags, &body) != WKIM_OK)
         return;
     *(struct wk_flag_change *)page->own =
         (struct wk_flag_change){ .channel_id = body.channel_id, .channel_type = body.channel_type };
-    if (wk_flag_change_add(page, "ban", body.ban, WKIM_CHANNEL_FLAG_BAN) &&
-        wk_flag_change_add(page, "disband", body.disband, WKIM_CHANNEL_FLAG_DISBAND) &&
-        wk_flag_change_add(page, "send_ban", body.send_ban, WKIM_CHANNEL_FLAG_SEND_BAN) &&
-        wk_flag_change_add(page, "allow_stranger", body.allow_stranger,
-                           WKIM_CHANNEL_FLAG_ALLOW_STRANGER))
-        wk_step_change_flags(page, channels_answer_ok);
+    wk_flag_change_add(page, body.ban, WKIM_CHANNEL_FLAG_BAN);
+    wk_flag_change_add(page, body.disband, WKIM_CHANNEL_FLAG_DISBAND);
+    wk_flag_change_add(page, body.send_ban, WKIM_CHANNEL_FLAG_SEND_BAN);
+    wk_flag_change_add(page, body.allow_stranger, WKIM_CHANNEL_FLAG_ALLOW_STRANGER);
+    wk_step_change_flags(page, channels_answer_ok);
 }
 
 /* An enum wkim_list, or 0 after answering. */
@@ -241,8 +228,7 @@ void wk_manager_members(struct wk_req *r)
     wkim_search_query query;
     int rc;
 
-    if (!list || !wk_page_new(r, 0) || !wk_param_query(r, WKIM_SEARCH_CHANNELS, &query) ||
-        !channels_named(r, query.channel_id, query.channel_type))
+    if (!list || !wk_page_new(r, 0) || !wk_param_query(r, WKIM_SEARCH_CHANNELS, &query))
         return;
     if (query.uid.n)
         rc = wkim_channel_list_has(wk_req_node(r), list, query.channel_id, query.channel_type,
@@ -257,9 +243,7 @@ static void channels_change_members(struct wk_req *r, int op)
 {
     struct channel_body body = { 0 };
 
-    if (wk_decode_object(r, &wk_body_manager_members, &body) != WKIM_OK ||
-        !channels_named(r, body.channel_id, body.channel_type) ||
-        !wk_param_required(r, "uids", body.uids.n))
+    if (wk_decode_object(r, &wk_body_manager_members, &body) != WKIM_OK)
         return;
     const int list = channels_list(r, body.list);
 

@@ -198,7 +198,7 @@ static const struct wk_field kick_fields[] = {
     WK_FIELD(struct kick_body, uid, STR),
     WK_FIELD(struct kick_body, id, STR),
     WK_FIELD(struct kick_body, node_id, U64),
-    WK_FIELD(struct kick_body, reconnect, JSON),
+    WK_FIELD(struct kick_body, reconnect, BOOL),
 };
 WK_BODY(manager_connection, "connection", kick_fields);
 
@@ -207,13 +207,10 @@ void wk_manager_connection_kick(struct wk_req *r)
     struct kick_body body = { 0 };
     int64_t id = 0;
 
-    if (wk_decode_object(r, &wk_body_manager_connection, &body) != WKIM_OK ||
-        !wk_param_required(r, "uid", body.uid.n))
+    if (wk_decode_object(r, &wk_body_manager_connection, &body) != WKIM_OK)
         return;
     if (!wk_text_i64(body.id, &id) || !id)
         wk_page_refuse(r, 400, "id must be the id of a connection");
-    else if (body.reconnect && !json_is_boolean(body.reconnect))
-        wk_page_refuse(r, 400, "reconnect must be true or false");
     else
         wk_page_call(r, wk_answer_then_ok,
                      wkim_node_conn_kick(wk_req_node(r), body.node_id, body.uid, id,

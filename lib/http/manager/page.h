@@ -48,7 +48,6 @@ void wk_page_refuse(struct wk_req *r, int status, const char *format, ...)
 
 /* params.c.  An absent or empty number leaves *out unchanged. */
 bool wk_param_number(struct wk_req *r, const char *name, uint64_t max, uint64_t *out);
-bool wk_param_required(struct wk_req *r, const char *name, bool present);
 bool wk_param_paging(struct wk_req *r, uint32_t *limit, wkim_slice *cursor);
 /* Starts a query with limit, cursor, scan_limit, q, uid, channel_id and channel_type. */
 bool wk_param_query(struct wk_req *r, enum wkim_search_kind kind, wkim_search_query *out);

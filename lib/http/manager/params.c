@@ -52,13 +52,6 @@ bool wk_respond_page(struct wk_req *r, struct wk_respond_page *out)
     return wk_respond_number(r, "cursor", UINT64_MAX, &out->before);
 }
 
-bool wk_param_required(struct wk_req *r, const char *name, bool present)
-{
-    if (!present)
-        wk_page_refuse(r, 400, "%s is required", name);
-    return present;
-}
-
 /* The inverse of wk_page_set_cursor. */
 static bool params_cursor(struct wk_req *r, wkim_slice *out)
 {

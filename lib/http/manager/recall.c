@@ -26,10 +26,7 @@ void wk_manager_message_recall(struct wk_req *r)
 {
     struct recall_body body = { 0 };
 
-    if (wk_decode_object(r, &wk_body_manager_recall, &body) != WKIM_OK ||
-        !wk_param_required(r, "channel_id", body.channel_id.n) ||
-        !wk_param_required(r, "channel_type", body.channel_type) ||
-        !wk_param_required(r, "message_id", body.message_id.value))
+    if (wk_decode_object(r, &wk_body_manager_recall, &body) != WKIM_OK)
         return;
     const wkim_edit edit = { .size = sizeof(edit),
                              .channel_id = body.channel_id,

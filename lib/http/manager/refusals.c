@@ -16,8 +16,7 @@ static bool refusals_read_query(struct wk_req *r, uint32_t *limit)
 {
     wkim_slice cursor;
 
-    return wk_param_required(r, "from_uid", wk_req_query(r, "from_uid").n) &&
-           wk_param_paging(r, limit, &cursor);
+    return wk_param_paging(r, limit, &cursor);
 }
 
 void wk_manager_refusals_node(struct wk_req *r)

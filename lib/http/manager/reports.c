@@ -80,7 +80,7 @@ void wk_manager_reports_dismiss(struct wk_req *r)
 {
     struct dismiss_body b = { 0 };
 
-    if (wk_decode_object(r, r->route->body, &b) == WKIM_OK && wk_param_required(r, "ids", b.ids.n))
+    if (wk_decode_object(r, r->route->body, &b) == WKIM_OK)
         wk_coded_call(r, wk_coded_then_ok,
                       wkim_reports_dismiss(wk_req_node(r), b.ids.p, b.ids.n, wk_req_queue(r),
                                            WKIM_TAG(&r->call)));

@@ -20,6 +20,7 @@ void wk_respond(struct wk_req *r, int status, json_t *take)
     json_t *message = json_object_get(json_object_get(take, "error"), "message");
 
     if (message && status >= 400) {
+        json_object_set(take, "code", json_object_get(json_object_get(take, "error"), "code"));
         json_object_set(take, "msg", message);
         json_object_set_new(take, "status", json_integer(status));
     }

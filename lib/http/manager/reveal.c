@@ -29,8 +29,7 @@ void wk_manager_token_reveal(struct wk_req *r)
     struct wk_page *page = wk_page_new(r, 0);
     struct reveal_body body = { 0 };
 
-    if (!page || wk_decode_object(r, &wk_body_manager_token, &body) != WKIM_OK ||
-        !wk_param_required(r, "uid", body.uid.n))
+    if (!page || wk_decode_object(r, &wk_body_manager_token, &body) != WKIM_OK)
         return;
     const wkim_search_query query = { .size = sizeof(query),
                                       .kind = WKIM_SEARCH_DEVICES,
@@ -69,8 +68,5 @@ void wk_manager_payload_reveal(struct wk_req *r)
                                       .channel_id = body->channel_id,
                                       .channel_type = body->channel_type };
 
-    if (wk_param_required(r, "channel_id", body->channel_id.n) &&
-        wk_param_required(r, "channel_type", body->channel_type) &&
-        wk_param_required(r, "message_seq", body->message_seq))
-        wk_page_search(page, &query, reveal_payload_found);
+    wk_page_search(page, &query, reveal_payload_found);
 }

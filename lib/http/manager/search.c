@@ -114,7 +114,7 @@ void wk_manager_search(struct wk_req *r)
     struct wk_page *page = wk_page_new(r, sizeof(struct search_box));
     const wkim_slice text = wk_req_query(r, "q");
 
-    if (!page || !wk_param_required(r, "q", text.n))
+    if (!page)
         return;
     ((struct search_box *)page->own)->text = text;
     if (json_object_update_new(

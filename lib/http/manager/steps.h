@@ -14,8 +14,8 @@ struct wk_flag_change {
     uint8_t channel_type;
     uint32_t set, clear; /* WKIM_CHANNEL_FLAG_* */
 };
-/* Adds a member of the body to the change.  False: it is no boolean, which has been answered. */
-bool wk_flag_change_add(struct wk_page *page, const char *name, const json_t *value, uint32_t flag);
+/* Adds a member of the body to the change.  The value is NULL if it is absent. */
+void wk_flag_change_add(struct wk_page *page, const json_t *value, uint32_t flag);
 void wk_step_change_flags(struct wk_page *page, wk_page_step *next);
 /* A query for one channel, whether or not it was created explicitly. */
 wkim_search_query wk_one_channel_query(wkim_slice channel_id, uint8_t channel_type);

@@ -62,8 +62,6 @@ void wk_manager_users(struct wk_req *r)
 
 static bool users_check_uid(struct wk_req *r, wkim_slice uid)
 {
-    if (!wk_param_required(r, "uid", uid.n))
-        return false;
     if (wkim_uid_check(uid) == WKIM_ID_FINE)
         return true;
     wk_page_refuse(r, 400,
@@ -227,25 +225,27 @@ void wk_manager_user_conversations(struct wk_req *r)
 
 struct user_body {
     wkim_slice uid;
-    const json_t *device_flag, *banned;
+    int64_t device_flag;
+    const json_t *banned;
 };
-static const struct wk_field user_fields[] = {
-    WK_FIELD(struct user_body, uid, STR),
-    WK_FIELD(struct user_body, device_flag, JSON),
-    WK_FIELD(struct user_body, banned, JSON),
-};
-WK_BODY(manager_user, "user", user_fields);
+
+#define F(name, kind) WK_FIELD(struct user_body, name, kind)
+static const struct wk_field kick_fields[] = { F(uid, STR), F(device_flag, I64) };
+static const struct wk_field ban_fields[] = { F(uid, STR), F(banned, BOOL) };
+#undef F
+WK_BODY(manager_kick, "user", kick_fields);
+WK_BODY(manager_ban, "user", ban_fields);
 
 void wk_manager_user_kick(struct wk_req *r)
 {
-    struct user_body body = { 0 };
+    struct user_body body = { .device_flag = -1 };
 
-    if (wk_decode_object(r, &wk_body_manager_user, &body) != WKIM_OK ||
+    if (wk_decode_object(r, &wk_body_manager_kick, &body) != WKIM_OK ||
         !users_check_uid(r, body.uid))
         return;
-    const json_int_t flag = body.device_flag ? json_integer_value(body.device_flag) : -1;
+    const int64_t flag = body.device_flag;
 
-    if ((body.device_flag && !json_is_integer(body.device_flag)) || flag < -1 || flag > UINT8_MAX)
+    if (flag < -1 || flag > UINT8_MAX)
         wk_page_refuse(r, 400, "device_flag must be a number from 0 to 255, or -1 for all");
     else
         wk_page_call(r, wk_answer_then_ok,
@@ -264,11 +264,11 @@ void wk_manager_user_ban(struct wk_req *r)
     struct wk_page *page = wk_page_new(r, sizeof(struct wk_flag_change));
     struct user_body body = { 0 };
 
-    if (!page || wk_decode_object(r, &wk_body_manager_user, &body) != WKIM_OK ||
-        !users_check_uid(r, body.uid) || !wk_param_required(r, "banned", body.banned))
+    if (!page || wk_decode_object(r, &wk_body_manager_ban, &body) != WKIM_OK ||
+        !users_check_uid(r, body.uid))
         return;
     *(struct wk_flag_change *)page->own =
         (struct wk_flag_change){ .channel_id = body.uid, .channel_type = WKIM_CHANNEL_PERSON };
-    if (wk_flag_change_add(page, "banned", body.banned, WKIM_CHANNEL_FLAG_BAN))
-        wk_step_change_flags(page, users_ban_stored);
+    wk_flag_change_add(page, body.banned, WKIM_CHANNEL_FLAG_BAN);
+    wk_step_change_flags(page, users_ban_stored);
 }

@@ -307,9 +307,7 @@ void wk_v2_channel_status(struct wk_req *r)
     for (size_t i = 0; i < channels.n; i++) {
         const struct status_channel *one = (const struct status_channel *)channels.p + i;
 
-        if (!wk_param_required(r, "channel_id", one->channel_id.n) ||
-            !wk_param_required(r, "channel_type", one->channel_type) ||
-            !wk_page_add(page, json_pack("{s:o, s:i}", "channel_id", wk_doc_text(one->channel_id),
+        if (!wk_page_add(page, json_pack("{s:o, s:i}", "channel_id", wk_doc_text(one->channel_id),
                                          "channel_type", one->channel_type)))
             return;
     }

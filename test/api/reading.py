@@ -13,7 +13,8 @@ import typing
 import urllib.parse
 
 import server as srv
-from updates import QUERY_WITH_LOGIN_UID, WITH_LOGIN_UID
+from fields import taken
+from updates import QUERY_WITH_LOGIN_UID
 
 TOKEN = "manager"
 PORTS = {"API": "http", "MANAGER": "manager", "CLIENT": "client"}
@@ -242,8 +243,10 @@ class World:
             elif side != "DEMO":
                 assert path in long or path in SHORT, f"reading.py does not know {method} {path}"
                 assert method == "GET" or path in repeatable, f"{path} reads, but is not in lib/http/reads.def"
-                takes_user = path in QUERY_WITH_LOGIN_UID if method == "GET" else WITH_LOGIN_UID.fullmatch(path)
-                fields = long.get(path, {"uid": "ann", **({"login_uid": "ann"} if takes_user else {}), **self.groups[0]})
+                usual = {"uid": "ann", "login_uid": "ann", **self.groups[0]}
+                if method == "GET" and path not in QUERY_WITH_LOGIN_UID:
+                    del usual["login_uid"]
+                fields = long.get(path, usual if method == "GET" else taken(path.removeprefix("/manager/v1"), usual))
                 target = re.sub(r":\w+|\*", "1", path.replace(":id/:type", "lists/2"))
                 out.append(Request(side, method, target, fields, path in long))
         return out

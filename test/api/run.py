@@ -115,7 +115,7 @@ def run(ports, suite, quick, slow):
     began = time.monotonic()
     try:
         if name in NEED_SERVER:
-            server = srv.Server(ports=ports).start()
+            server = srv.Server({"compat": ["wukongim2"]}, ports=ports).start()
             env.update(WKIM_API=server.base, WKIM_TOKEN=server.token)
         done = subprocess.run([sys.executable, "-W", "ignore", HERE / (name + ".py"), "-v",
                                *(fast or [] if quick else full)],

@@ -227,7 +227,7 @@ class Bodies(srv.Running, unittest.TestCase):
         return [(method, path) for side, method, path in srv.routes() if side == "API"]
 
     def test_bad_bodies_and_queries_on_every_route(self):
-        s = self.serve({"feed": {"on": True}})
+        s = self.serve({"feed": {"on": True}, "compat": ["wukongim2"]})     # A dialect lets most of them reach the handlers.
         bodies = [b"", b"{", b"[]", b'"x"', b"null", b"{}", b'{"uid":1,"channel_id":[],"uids":{}}', b"\xff\xfe",
                   b"[" * 5000, b'{"channel_id":"' + b"\\ud800" * 50 + b'"}']
         queries = ["", "?channel_id=%00&channel_type=-1&limit=-5&uid=%ff&offset=-1",
@@ -267,9 +267,7 @@ class Bodies(srv.Running, unittest.TestCase):
             for uids in ([""], ["a", ""], [" "]):
                 status, _ = s.post("/channel/" + route, {"channel_id": "g", "channel_type": 2, "uids": uids})
                 self.assertEqual(status, 400, (route, uids))
-        # among good ones a blank subscriber is left out, it does not stop the call half-way
-        self.assertEqual(s.post("/channel/subscriber_add", {"channel_id": "h", "channel_type": 2,
-                                                            "subscribers": ["a", "", " ", "b"]})[0], 200)
+        self.assertEqual(s.post("/channel/subscriber_add", {"channel_id": "h", "subscribers": ["a", "", " ", "b"]})[0], 400)
         for path in ("/user/device_quit", "/conversation/sync", "/conversation/channels", "/conversation/list",
                      "/conversations/activate", "/message/cmd/bind", "/user/token", "/user/token/batch"):
             self.assertEqual(s.post(path, {})[0], 400, path)

@@ -8,6 +8,7 @@ from typing import Any
 
 import server as srv
 from feed import Sink
+from fields import taken
 from manager import Manager, send
 from test_streams import EVENT_IDS, OPTIONS, Case
 
@@ -37,7 +38,7 @@ class Answer:
     def call(self, path: str, **body: Any) -> tuple[int, Any]:
         """Repeats the request while the cache is full or a leader is missing."""
         def answered() -> Any:
-            status, answer = self.server.post(path, {**self.channel, **body})
+            status, answer = self.server.post(path, {**taken(path, self.channel), **body})
             return status not in (429, 503) and (status, answer)
         return tuple(srv.wait_for(answered, 60, path))
 
@@ -125,7 +126,7 @@ class Erasing(srv.Running):
             answer.go_on()
         self.assertEqual({a.name: a.text() for a in answers}, {a.name: text for a, text in answers.items()})
         reads = {(a.name, path): read for a in answers for path, read in a.reads().items()}
-        reads |= {("", path): intact[0].ok(path, uid="ann", msg_count=5) for path in ("/conversation/sync", "/conversation/list")}
+        reads |= {("", path): self.server.post(path, taken(path, {"uid": "ann", "msg_count": 5}))[1] for path in ("/conversation/sync", "/conversation/list")}
         self.assertEqual([name for name, read in reads.items() if shows_the_secret(read)], [])
         self.check_copies()
         for answer in intact:

@@ -15,6 +15,7 @@ import client_rules
 import server as srv
 import wkproto
 from client_api import Caller
+from fields import taken
 from updates import User, edit
 
 Json = dict[str, Any]
@@ -57,7 +58,7 @@ class FairUse(srv.Running, unittest.TestCase):
 
     def found(self, uid: str, members: list[str]) -> Json:
         user = Caller(self.server, uid)
-        group: Json = user.ok("/group/create", name="Ours", uids=members[:200])
+        group: Json = taken("/group/info", user.ok("/group/create", name="Ours", uids=members[:200]))
         if members[200:]:
             user.ok("/group/add", uids=members[200:], **group)
         self.assertEqual(user.ok("/group/info", **group)["member_count"], len(members) + 1)
@@ -131,8 +132,8 @@ class FairUse(srv.Running, unittest.TestCase):
         # The remaining routes replace what they wrote, or keep nothing about a chat that does not exist.
         for path in (path for method, path in client_api.ROUTES if method == "POST" and "search" not in path):
             for chat in person(noise()), {"channel_id": noise(), "channel_type": 6}, {}:
-                status, answer = eve.call(path, {**chat, **edit(message, "x"), "message_seq": 5, "unread": 3, "extra": noise(1024),
-                                                 "last_message_seq": 5, "limit": 1})
+                body = {**chat, **edit(message, "x"), "message_seq": 5, "unread": 3, "extra": noise(1024), "last_message_seq": 5, "limit": 1}
+                status, answer = eve.call(path, taken(path, body))
                 self.assertLess(status, 500, (path, answer))
                 drafts += [answer] * (status == 200 and path == "/conversations/settings")
                 groups += [answer] * (status == 200 and path == "/group/create")    # a repeated request_id makes no other

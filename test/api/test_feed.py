@@ -9,6 +9,7 @@ import unittest
 
 import server as srv
 from feed import Sink
+from fields import taken
 
 G = {"channel_id": "g", "channel_type": 2}
 
@@ -26,7 +27,7 @@ class Feed(srv.Running, unittest.TestCase):
         self.ok("/channel", subscribers=["ann", "bob"])
 
     def ok(self, path, **body):
-        status, answer = self.server.post(path, {**G, **body})
+        status, answer = self.server.post(path, {**taken(path, G), **body})
         self.assertEqual(status, 200, (path, answer))
         return answer
 

@@ -10,6 +10,7 @@ import server as srv
 import wkproto
 from access import data_source
 from client_api import Caller
+from fields import taken
 from receiver import Endpoint, Receiver
 from updates import User, edit, enable_hints
 
@@ -29,7 +30,7 @@ class Groups(srv.Running, unittest.TestCase):
         return self.group
 
     def backend(self, path, **body):
-        status, answer = self.server.post(path, {**self.group, **body})
+        status, answer = self.server.post(path, {**taken(path, self.group), **body})
         self.assertEqual(status, 200, answer)
         return answer
 

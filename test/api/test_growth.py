@@ -87,7 +87,7 @@ CASES = {
     "/message/eventsync": EVENTS,
     "/cluster/message/eventsync": EVENTS,
     "/message/sync": [Case("after expired ones", {**BOB, **LIMIT})],
-    "/file/list": [Case(kind or "all", {"uid": "anna", **group("files"), **LIMIT, "kind": kind}) for kind in ("", "image")],
+    "/file/list": [Case(kind or "all", {"login_uid": "anna", "uid": "anna", **group("files"), **LIMIT, "kind": kind}) for kind in ("", "image")],
     "/channel/subscribers": MEMBERS,
     "/channel/blacklist": MEMBERS[:1],
     "/channel/whitelist": MEMBERS[:1],

@@ -1,5 +1,5 @@
 #!/usr/bin/env python3
-"""Transport rules of the business HTTP API against a running server (httpOpen, no managerToken).
+"""Transport rules of the business HTTP API against a running server with the dialect wukongim2.
 
 usage: WKIM_API=http://127.0.0.1:5001 WKIM_TOKEN=$(cat ROOTDIR/manager.token) python3 test/api/test_http_protocol.py
 """

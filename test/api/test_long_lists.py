@@ -11,6 +11,7 @@ import client_api
 import server as srv
 import wkproto
 from client_api import Caller
+from fields import taken
 from updates import b64
 from visibility import erase
 
@@ -35,7 +36,7 @@ class LongLists(srv.Running, unittest.TestCase):
         self.ann = Caller(self.server, "ann")
 
     def ok(self, path: str, **body: Any) -> Any:
-        status, answer = self.server.post(path, {**GROUP, **body})
+        status, answer = self.server.post(path, {**taken(path, GROUP), **body})
         self.assertEqual(status, 200, answer)
         return answer
 

@@ -45,7 +45,7 @@ class Access(srv.Running, unittest.TestCase):
     def serve_private_data(self, options):
         server = self.serve(options)
         self.assertEqual(server.post("/user/token", {"uid": "private-uid", "token": "private-token"})[0], 200)
-        self.assertEqual(server.post("/message/send", {"channel_id": "private-uid", "channel_type": 1,
+        self.assertEqual(server.post("/message/send", {"from_uid": "ann", "channel_id": "private-uid", "channel_type": 1,
                                                        "payload": "privatePayload00"})[0], 200)
         return server
 

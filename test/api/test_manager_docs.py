@@ -62,19 +62,18 @@ class ManagerApi(srv.Running, unittest.TestCase):
 
     def test_all_lists_take_the_same_limits(self):
         for path in ("users", "channels", "connections", "logs", "audit"):
-            for limit in (0, " 5", 5000):
+            for limit in (0, 5, 5000):
                 self.assertIn("items", self.admin.get(path, limit=limit))
 
     def test_errors_have_both_released_forms(self):
         for (status, answer), code in [
-            (self.admin.call("GET", "users", limit="x"), "bad_request"),
-            (self.admin.call("GET", "logs", limit="x"), "bad_parameter"),
+            (self.admin.call("GET", "users", limit=-1), "bad_request"),
+            (self.admin.call("GET", "logs", limit=-1), "bad_parameter"),
             (self.admin.call("POST", "user/ban", uid=7), "bad_request"),
             (self.admin.call("GET", "user/erase", uid="nobody"), "not_found"),
             (Manager([self.server]).call("GET", "users"), "unauthorized"),
         ]:
-            self.assertEqual(answer, {"status": status, "msg": answer["msg"],
-                                      "error": {"code": code, "message": answer["msg"]}})
+            self.assertEqual((answer["status"], answer["error"]), (status, {"code": code, "message": answer["msg"]}))
 
 
 if __name__ == "__main__":

@@ -9,6 +9,7 @@ import server as srv
 import test_export
 from client_api import Caller
 from feed import Sink
+from fields import taken
 from people_checks import BLOCKED, EMPTY, FOR_ALL_CHECKS, HIDDEN, STRANGER, People, to
 from receiver import Endpoint
 from test_jwt import sign
@@ -282,7 +283,7 @@ class OneNode(People, srv.Running, unittest.TestCase):
         source = self.endpoint(lambda question: ["eve"] if question["cmd"] == "getSubscribers" else [])
         self.start(datasource={"addr": source, "membersOn": True})
         for path in "/user/block", "/user/blocked", "/user/privacy", "/user/presence":
-            self.assertEqual(self.ann.refusal(path, uids=["eve"]), (404, "not_configured"))
+            self.assertEqual(self.ann.refusal(path, **taken(path, {"uids": ["eve"]})), (404, "not_configured"))
         self.ok("/profile/set", **ROOM, name="Room")
         self.assertEqual([c.ok("/profiles", channels=[ROOM])["channels"][0]["name"] for c in (self.ann, self.eve)], ["", "Room"])
 

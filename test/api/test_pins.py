@@ -9,6 +9,7 @@ import server as srv
 import wkproto
 from client_api import Caller
 from feed import Sink
+from fields import taken
 from test_datasource import Source
 from updates import ROOM, User, b64, edit, enable_hints
 
@@ -59,7 +60,7 @@ class Pins(srv.Running, unittest.TestCase):
         self.ann, self.bob = Client(self.server, "ann"), Client(self.server, "bob")
 
     def backend(self, path, **body):
-        status, answer = self.server.post(path, {**ROOM, **body})
+        status, answer = self.server.post(path, {**taken(path, ROOM), **body})
         self.assertEqual(status, 200, (path, answer))
         return answer
 

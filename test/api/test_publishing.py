@@ -24,6 +24,7 @@ import server as srv
 import wkproto
 from access import data_source
 from client_api import Caller
+from fields import taken
 from publishing import CODES, DROPPED, KINDS, NO_COLUMN, NO_ROW, OWN_FIELDS, PUBLISHED, RULES, STRANGERS, WAYS, Rule, Way, cells, towards
 from receiver import Endpoint
 from updates import b64, edit, enable_hints
@@ -301,11 +302,11 @@ class Strangers(Servers):
         routes += [route for route in routes if route[1].startswith("/conversation/")]    # after the rows that others make
         for (method, path), (channel_id, kind) in itertools.product(sorted(routes, key=lambda route: route[1] in self.LAST), channels):
             channel = {"channel_id": channel_id, "channel_type": kind}
-            request = {**body, **channel, "channels": [channel], **OWN_FIELDS.get(path, {})}
-            answers = [self.user.call(path, {**channel, "include_profiles": "true"} if method == "GET" else request, method)[1]]
+            request = {**body, **channel, "channels": [channel], "items": [channel], **OWN_FIELDS.get(path, {})}
+            answers = [self.user.call(path, {**channel, "include_profiles": "true"} if method == "GET" else taken(path, request), method)[1]]
             if method == "POST" and path.startswith(("/message/send", "/group/", "/profiles")):
                 for more in {}, {"subscribers": body["uids"], "channel_id": "", "header": {"sync_once": 1}}:
-                    answers.append(self.server.post(path, {**request, "login_uid": "user", "from_uid": "user", **more})[1])
+                    answers.append(self.server.post(path, taken(path, {**request, "login_uid": "user", "from_uid": "user", **more}))[1])
             if any(not isinstance(answer, dict) or answer.get("status") != 400 for answer in answers):
                 understood.add(path)
             if self.NAME in str(answers) or "'uid': 'sam', 'online': True" in str(answers):

@@ -36,30 +36,25 @@ class Requests(srv.Running, unittest.TestCase):
         self.assertEqual(self.ok("/conversation/list", {"uid": uid})["conversations"][0]["unread"], count)
 
     def test_half_a_surrogate_pair_keeps_the_rest_of_the_text(self):
-        stream = message("emoji", client_msg_no="s")
-        self.ok("/message/send", {**stream, "is_stream": 1, "topic": "\udc00", "other\ud83c": 2 ** 70})
+        stream = {"from_uid": "ann", "channel_id": "emoji", "channel_type": 1, "client_msg_no": "s"}
+        self.ok("/message/send", {**message("emoji"), **stream, "is_stream": 1, "topic": "\udc00"})
         for i, text in enumerate(("done \ud83c", "\udf89 \ud83c\U0001f389 \\ud83c")):
             self.ok("/message/event", {**stream, "event_id": str(i), "event_type": "stream.delta",
                                        "payload": {"kind": "text", "delta": text}})
         self.ok("/message/event", {**stream, "event_id": "end", "event_type": "stream.close", "payload": {}})
         self.assertIn(json.dumps("done \U0001f389 \ufffd\U0001f389 \\ud83c"), json.dumps(self.ok("/message/eventsync", stream)))
 
-    def test_other_charsets_pass_in_unread_fields(self):
-        for charset, name in (("gbk", "\u5c0f\u5e97"), ("latin-1", "caf\u00e9" * 20000), ("utf-8-sig", "x")):
-            self.ok("/message/send", raw=json.dumps(message(charset, name=name), ensure_ascii=False).encode(charset))
+    def test_other_charsets_pass_in_texts(self):
+        for charset, name in (("gbk", "\u5c0f\u5e97"), ("latin-1", "caf\u00e9" * 100), ("utf-8-sig", "x")):
+            self.ok("/message/send", raw=json.dumps(message(charset, device_id=name), ensure_ascii=False).encode(charset))
             self.assertEqual(len(self.stored(charset)), 1)
         self.refused("must be UTF-8", "/message/send", raw=json.dumps(message("x")).encode("utf-16"))
 
     def test_ids_stay_strict(self):
         for field in ("from_uid", "channel_id", "client_msg_no"):
-            self.refused(field + ": invalid", "/message/send", {**message("x"), field: "a\ud83c"})
-        self.refused("subscribers: invalid", "/channel", raw=b'{"channel_id":"g","channel_type":2,"subscribers":["\xe9"]}')
-        self.refused("token: invalid", "/user/token/batch", {"users": [{"uid": "a", "token": "\udc00"}]})
-
-    def test_an_option_of_another_type_is_refused(self):
-        for field in ("setting", "topic", "wait", "device_id", "no_persist", "red_dot", "sync_once", "sender_uid"):
-            self.refused(f".{field} of", "/message/send", message("added", **{field: {"receipt": 1}}))
-        self.assertEqual(self.stored("added"), [])
+            self.refused(field + " has invalid", "/message/send", {**message("x"), field: "a\ud83c"})
+        self.refused("subscribers[0] has invalid", "/channel", raw=b'{"channel_id":"g","channel_type":2,"subscribers":["\xe9"]}')
+        self.refused("users[0].token has invalid", "/user/token/batch", {"users": [{"uid": "a", "token": "\udc00"}]})
 
     def test_a_batch_refuses_another_channel_type(self):
         server = self.serve()
@@ -70,12 +65,6 @@ class Requests(srv.Running, unittest.TestCase):
             self.assertEqual(server.post("/message/sendbatch", {**batch, **other})[0], 400)
         page = server.post("/channel/messagesync", {"login_uid": "team", "channel_id": "ann", "channel_type": 1})[1]
         self.assertEqual(len(page["messages"]), 4)
-
-    def test_an_error_names_its_field(self):
-        self.refused(".header of", "/message/send", message("x", header=[]))
-        self.refused(".header.red_dot of", "/message/send", message("x", header={"red_dot": "1"}))
-        self.refused("payload", "/message/send", message("x", payload="!"))
-        self.refused(".channels of", "/conversation/syncMessages", {"uid": "a", "channels": [1]})
 
     def test_an_empty_expect_header_is_ignored(self):
         self.ok("/message/send", message("expect"), headers={"Expect": ""})

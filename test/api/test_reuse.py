@@ -10,6 +10,7 @@ from typing import Any
 import server as srv
 import wkproto
 from feed import Sink
+from fields import taken
 from updates import User, b64
 from visibility import erase, readable
 
@@ -26,7 +27,7 @@ class Channel:
         self.server, self.address = server, {"channel_id": name, "channel_type": kind}
 
     def post(self, path: str, **body: Any) -> tuple[int, Any]:
-        status, answer = self.server.post(path, {**self.address, **body})
+        status, answer = self.server.post(path, {**taken(path, self.address), **body})
         return status, answer
 
     def ok(self, path: str, **body: Any) -> Any:

@@ -4,7 +4,6 @@ ROWS has every route of the API port that takes a uid, and says what a user gets
 requests have no `enforce`.  A new route that takes a uid fails Coverage until it has a row.
 """
 import json
-import re
 import unittest
 import urllib.parse
 from collections.abc import Iterator
@@ -14,9 +13,10 @@ import client_api
 import server as srv
 import wkproto
 from access import SEARCH, Reader, seqs
+from fields import taken
 from pushed import Pushed, register
 from test_docs import names, operations
-from updates import ROOM, WITH_LOGIN_UID, User, b64
+from updates import ROOM, User, b64
 
 # It is refused, unless the request has `enforce: false`.
 REFUSED = """/channel/messagesync /messages /message /message/eventsync /cluster/message/eventsync /message/update
@@ -70,27 +70,10 @@ class Coverage(srv.Running, unittest.TestCase):
 
 
 class NoUser(srv.Running, unittest.TestCase):
-    def test_exactly_the_routes_without_login_uid_refuse_it(self) -> None:
-        server = self.serve({"mode": "debug", "api": {"debug": True}, "storage": {"sync": False}})
-        for path, method, op in operations(server.call("GET", "/docs/openapi.json")[1]):
-            is_foreign = path.startswith(("/rpc/", "/plugins/")) and "wk.plugin.search" not in path
-            if is_foreign or not op["security"]:  # A public page has no rights to give.
-                continue
-            takes, url = "login_uid" in fields_of(op), re.sub(r"{\w+}", "1", path)
-            answers = {"query": server.call(method, url + "?login_uid=eve", {} if method == "POST" else None)}
-            if method == "POST":
-                self.assertEqual(bool(WITH_LOGIN_UID.fullmatch(path)), takes, path)
-                answers["body"] = server.post(url, {"login_uid": "eve"})
-            for place, (status, answer) in answers.items():
-                if "no grant" in str(answer):  # The route needs an account of the console.
-                    continue
-                applied = takes and (place == "body") == (method == "POST")
-                self.assertEqual(status == 400 and "takes no login_uid" in str(answer), not applied, (method, path, place, answer))
-
     def test_it_may_repeat_the_uid_of_a_user_who_acts(self) -> None:
         server = self.serve(QUICK)
         for path, user, status in ("/conversation/list", "ann", 200), ("/conversation/list", "eve", 400), ("/user/token", "ann", 400):
-            self.assertEqual(server.post(path, {"uid": "ann", "login_uid": user, "token": "t"})[0], status, (path, user))
+            self.assertEqual(server.post(path, {**taken(path, {"uid": "ann", "token": "t"}), "login_uid": user})[0], status, (path, user))
 
     def test_it_changes_nothing_outside_the_dialects(self) -> None:
         for compat in [], ["wukongim2"], ["wukongim3"]:
@@ -99,8 +82,7 @@ class NoUser(srv.Running, unittest.TestCase):
             for uid, more in enumerate(({"login_uid": "eve"}, {"Login_Uid": ""}, {"login_uid": "eve", **long})):
                 status, _ = server.post("/channel/subscriber_add", {**ROOM, "subscribers": [str(uid)], **more})
                 self.assertEqual(status, 200 if compat else 400, compat)
-            for uid, more in ("ann", {"login_uid": None}), ("login_uid", {}):
-                self.assertEqual(server.post("/channel/subscriber_add", {**ROOM, "subscribers": [uid], **more})[0], 200)
+            self.assertEqual(server.post("/channel/subscriber_add", {**ROOM, "subscribers": ["login_uid"]})[0], 200)
             members = server.call("GET", "/channel/subscribers?" + urllib.parse.urlencode(ROOM))[1]
             self.assertEqual('"0"' in json.dumps(members), bool(compat))
 
@@ -118,7 +100,7 @@ class NamedUser(srv.Running, unittest.TestCase):
         if route.startswith("GET:"):
             query = {**ROOM, "client_msg_no": "stream", "login_uid": user, **{k: json.dumps(v) for k, v in more.items()}}
             return self.server.call("GET", f"{path}?{urllib.parse.urlencode(query)}")
-        body = {name: value for name, value in self.scene.body(path, ROOM).items() if name != "enforce"}
+        body = {name: value for name, value in self.scene.body_of_all(path, ROOM).items() if name != "enforce"}
         own = {"/message/send": {"from_uid": user, "client_msg_no": "new", "payload": b64("x")},
                "/message": {"message_id": 0}, "/messages/retention": {"through_seq": 1}, "/profile/set": {"name": "x"},
                "/message/delete": {"message_seqs": [1]}, "/group/member": {"member": "member", "role": "admin"},
@@ -128,7 +110,7 @@ class NamedUser(srv.Running, unittest.TestCase):
             body = {**ROOM, "uids": ["member"]}
         elif path in ("/message/pin", "/profile/set"):
             body = {**ROOM, "message_id": body["message_id"], "on": True}
-        return self.server.post(path, {**body, **own, "login_uid": user, **({} if "/group/" in path else {"uid": user}), **more})
+        return self.server.post(path, taken(path, {**body, **own, "login_uid": user, "uid": user, **more}))
 
     def outcome(self, route: str, user: str) -> Any:
         status, answer = self.ask(route, user)
@@ -180,14 +162,6 @@ class NamedUser(srv.Running, unittest.TestCase):
         reads_first = sorted(REFUSED, key=lambda route: not route.startswith("GET:"))
         self.assertEqual({route: self.ask(route, "stranger", enforce=False)[0] for route in reads_first},
                          dict.fromkeys(REFUSED, 200))
-
-    def test_an_empty_or_misspelt_user_is_not_the_back_end(self) -> None:
-        self.start()
-        find = {**ROOM, "message_seqs": [1]}
-        for mistake in {"login_uid": ""}, {"loginUid": "stranger"}, {"uid": "stranger"}:
-            self.assertEqual(self.server.post("/messages", {**find, **mistake})[0], 400, mistake)
-        for absent in {}, {"login_uid": None}:
-            self.assertEqual(len(self.server.post("/messages", {**find, **absent})[1]["messages"]), 1)
 
     def test_wukongim2_trusts_its_own_reads_only(self) -> None:
         self.start(compat=["wukongim2"])

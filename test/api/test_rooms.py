@@ -8,6 +8,7 @@ import test_export
 import wkproto
 from access import data_source
 from client_api import Caller
+from fields import taken
 from updates import User, enable_hints
 
 STAGE: dict[str, Any] = {"channel_id": "stage", "channel_type": 9}
@@ -26,7 +27,7 @@ class Rooms(srv.Running, unittest.TestCase):
         self.ok("/channel", open=1)
 
     def ok(self, path: str, **body: Any) -> Any:
-        status, answer = self.server.post(path, {**STAGE, **body})
+        status, answer = self.server.post(path, {**taken(path, STAGE), **body})
         self.assertEqual(status, 200, answer)
         return answer
 

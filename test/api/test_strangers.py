@@ -85,7 +85,7 @@ class Strangers(srv.Running, unittest.TestCase):
 
     def honest(self, server, times=5):
         for _ in range(times):
-            self.assertEqual(server.post("/user/token", {"uid": "ann", "token": "t", "x": "x" * 20000}),
+            self.assertEqual(server.post("/user/token", {"uid": "ann", "token": "t" * 20000}),
                              (200, {"status": 200}))
 
 
@@ -367,8 +367,9 @@ class Answers(Strangers):
             return answer.result()
 
     def test_a_channel_named_often_is_not_repeated_without_end(self):
-        channel = {"channel_id": "g", "channel_type": 2, "limit": 100}
-        status, answer = self.ask("/channel/messagesyncbatch", {"login_uid": "ann", "enforce": False, "items": [channel] * 100})
+        channel = {"channel_id": "g", "channel_type": 2}
+        status, answer = self.ask("/channel/messagesyncbatch", {"login_uid": "ann", "enforce": False,
+                                                                "items": [{**channel, "limit": 100}] * 100})
         cut = [i for i in answer["items"] if i["messages"] and i["more"]]
         left_out = [i["error"] for i in answer["items"] if "error" in i]
         self.assertEqual((status, len(cut) + len(left_out)), (200, 100))
@@ -537,7 +538,7 @@ class Work(Strangers):
 
     def test_bodies_of_strangers_do_not_push_out_that_of_a_back_end(self):
         s = self.serve({"managerToken": "boss", "limits": {"maxHttpMemory": "16MiB", "maxHttpBody": "1MiB"}})
-        body = json.dumps({"uid": "ann", "token": "t", "x": "x" * 900000}).encode()
+        body = b'{"uid": "ann",' + b" " * 900000 + b'"token": "t"}'
         known = self.crowd(s, 1)[0]
         known.sendall(head("/user/token", len(body), "token: boss") + body[:-1])
         strangers = [self.crowd(s, 1, port="manager", source="127.0.1.%d" % (i + 1))[0] for i in range(200)]

@@ -9,6 +9,7 @@ import unittest
 import client_api
 import server as srv
 import wkproto
+from fields import taken
 from pushed import Pushed, register
 from receiver import Receiver
 from test_exact_streams import delta, whole
@@ -31,7 +32,7 @@ class Case(srv.Running, unittest.TestCase):
         self.server.start()
 
     def ok(self, path, **body):
-        status, answer = self.server.post(path, {**ROOM, **body})
+        status, answer = self.server.post(path, {**taken(path, ROOM), **body})
         self.assertEqual(status, 200, (path, answer))
         return answer
 

@@ -8,6 +8,7 @@ import unittest
 
 import server as srv
 from feed import Sink
+from fields import taken
 from manager import ACCOUNTS, Manager, b64, send
 
 ROOM = {"channel_id": "g", "channel_type": 2}
@@ -25,7 +26,7 @@ class Case(srv.Running, unittest.TestCase):
         self.assertEqual(done.returncode, 0, done.stdout + done.stderr)
 
     def ok(self, path, **body):
-        status, answer = self.server.post(path, {**ROOM, **body})
+        status, answer = self.server.post(path, {**taken(path, ROOM), **body})
         self.assertEqual(status, 200, (path, answer))
         return answer
 

@@ -8,6 +8,7 @@ import receiver
 import server as srv
 import test_datasource
 import wkproto
+from fields import taken
 from updates import User, edit, enable_hints
 
 SHOW = {"channel_id": "show", "channel_type": 9}
@@ -22,7 +23,7 @@ class Viewers(srv.Running, unittest.TestCase):
         self.post("/channel", open=1, **channel)
 
     def post(self, path, **body):
-        status, answer = self.server.post(path, {**SHOW, **body})
+        status, answer = self.server.post(path, {**taken(path, SHOW), **body})
         self.assertEqual(200, status, answer)
 
     def connect(self, uid, **more):

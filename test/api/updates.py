@@ -17,10 +17,7 @@ def b64(text):
 # The routes on which naming a user means that user's rights, unless the request has `enforce: false`.
 UNCHECKED = re.compile(r"/channel/(messagesync.*|messageupdates|retention)|/conversations?/.*|/file/upload|/messages(/retention)?"
                        r"|/message(/(send.*|update|revoke|reactions?|event.*|sync|delete))?")
-# The POST routes, and then the GET routes, that take a login_uid.  All others refuse it.
-WITH_LOGIN_UID = re.compile(r"/channel/(messagesync.*|messageupdates|retention|reads?)|/file/(upload|links|list)|/messages(/retention)?"
-                            r"|(/cluster)?/message(/(send.*|update|revoke|reactions?|event.*|delete|pin|report))?|/group/.*"
-                            r"|/profile(s|/set)|/user/(block|blocked|unblock|privacy|presence)")
+# The GET routes that take a login_uid.  All others refuse it.
 QUERY_WITH_LOGIN_UID = {"/message/byclientmsgno", "/channel/last_message", "/channel/max_message_seq", "/message/trace",
                         "/channel/retention", "/room/info", "/debug/diagnostics/:what"}
 

@@ -16,8 +16,8 @@ import types
 import unittest
 
 from programs import ROOT, Cluster, Mirror, Postgres, srv
+from fields import taken
 from manager import ACCOUNTS, Manager
-from updates import WITH_LOGIN_UID
 
 OPTIONS = {"feed": {"on": True}, "cluster": {"slotCount": 6}}
 GROUPS = [f"group-{n}" for n in range(7)] + ["群'\"\\;--"]
@@ -54,8 +54,8 @@ class Chat:
             self.post("/channel", group, subscribers=USERS)
 
     def post(self, path, group, **fields):
-        user = {"login_uid": "ann", "enforce": False} if WITH_LOGIN_UID.fullmatch(path) else {}
-        status, answer = self.api.post(path, {**user, "channel_id": group, "channel_type": 2, **fields})
+        usual = {"login_uid": "ann", "enforce": False, "channel_id": group, "channel_type": 2}
+        status, answer = self.api.post(path, {**taken(path, usual), **fields})
         assert status == 200, (path, answer)
         return answer
 

@@ -85,7 +85,7 @@ func TestTheFramesOfEasySdkGiveTheSameMessages(t *testing.T) {
 	defer bob.Close()
 	for _, payload := range []string{"{\"a\": 1.0,\n \"b\": \"<好>\"}", "[1]", "\xff"} {
 		coded := base64.StdEncoding.EncodeToString([]byte(payload))
-		s.await("POST", "/message/send", fmt.Sprintf(`{"channel_id": "bob", "channel_type": 1, "payload": %q}`, coded), "")
+		s.await("POST", "/message/send", fmt.Sprintf(`{"from_uid": "____system", "channel_id": "bob", "channel_type": 1, "payload": %q}`, coded), "")
 		if m := ok(bob.Receive(ctx)); string(m.Payload) != payload || m.Channel != client.Person("") || m.From != "" {
 			t.Fatalf("received %+v", m)
 		}

@@ -78,30 +78,30 @@ int wk_config_find(const char *key, int *alias)
 
 size_t wk_config_distance(const char *a, const char *b)
 {
-    size_t row[KEY_BYTES_MAX + 1];
+    uint8_t d[KEY_BYTES_MAX + 1][KEY_BYTES_MAX + 1];
     size_t na = strlen(a), nb = strlen(b);
 
     if (na > KEY_BYTES_MAX || nb > KEY_BYTES_MAX)
         return KEY_BYTES_MAX;
     for (size_t j = 0; j <= nb; j++)
-        row[j] = j;
+        d[0][j] = (uint8_t)j;
     for (size_t i = 1; i <= na; i++) {
-        size_t diagonal = row[0];
-
-        row[0] = i;
+        d[i][0] = (uint8_t)i;
         for (size_t j = 1; j <= nb; j++) {
             int ca = tolower((unsigned char)a[i - 1]), cb = tolower((unsigned char)b[j - 1]);
-            size_t best = diagonal + (ca != cb);
+            int best = d[i - 1][j - 1] + (ca != cb);
+            const bool is_swap = i > 1 && j > 1 && a[i - 1] == b[j - 2] && a[i - 2] == b[j - 1];
 
-            diagonal = row[j];
-            if (row[j] + 1 < best)
-                best = row[j] + 1;
-            if (row[j - 1] + 1 < best)
-                best = row[j - 1] + 1;
-            row[j] = best;
+            if (d[i - 1][j] + 1 < best)
+                best = d[i - 1][j] + 1;
+            if (d[i][j - 1] + 1 < best)
+                best = d[i][j - 1] + 1;
+            if (is_swap && d[i - 2][j - 2] + 1 < best)
+                best = d[i - 2][j - 2] + 1;
+            d[i][j] = (uint8_t)best;
         }
     }
-    return row[nb];
+    return d[na][nb];
 }
 
 const char *wk_config_nearest(const char *key)

@@ -69,22 +69,13 @@ static bool spelling_same_leaf(const char *a, const char *b)
     return spelling_same(a, strlen(a), b, strlen(b));
 }
 
-static bool spelling_is_swap(const char *a, const char *b)
-{
-    while (*a && *a == *b) {
-        a++;
-        b++;
-    }
-    return *a && *b && a[0] == b[1] && a[1] == b[0] && strcmp(a + 2, b + 2) == 0;
-}
-
 static size_t spelling_wrong_letters(const char *a, const char *b)
 {
     const size_t a_n = strlen(a), b_n = strlen(b);
 
     if (a_n > b_n + TWO_LETTERS || b_n > a_n + TWO_LETTERS)
         return UNLIKE;
-    return spelling_is_swap(a, b) ? ONE_LETTER : wk_config_distance(a, b);
+    return wk_config_distance(a, b);
 }
 
 static size_t spelling_depth(const char *name)

@@ -194,16 +194,22 @@ static int decode_get_objects(struct wk_req *r, const struct wk_field *f, const 
 static int decode_get_field(struct wk_req *r, const struct wk_field *f, const json_t *v, void *to)
 {
     switch (f->kind) {
-    case WK_FIELD_STR: *(wkim_slice *)to = wk_decode_text(v); return WKIM_OK;
+    case WK_FIELD_STR:
+        *(wkim_slice *)to = wk_decode_text(v);
+        return WKIM_OK;
     case WK_FIELD_STRS: return decode_get_strings(r, v, to);
     case WK_FIELD_BYTES: return decode_get_bytes(r, f->name, v, to);
     case WK_FIELD_BOOL:
-    case WK_FIELD_JSON: *(const json_t **)to = v; return WKIM_OK;
+    case WK_FIELD_JSON:
+        *(const json_t **)to = v;
+        return WKIM_OK;
     case WK_FIELD_U32S:
     case WK_FIELD_I64S: return decode_get_numbers(r, v, to);
     case WK_FIELD_OBJECT: return decode_get_object(r, f->sub, f->sub_count, v, to);
     case WK_FIELD_OBJECTS: return decode_get_objects(r, f, v, to);
-    default: decode_get_number(f, v, to); return WKIM_OK;
+    default:
+        decode_get_number(f, v, to);
+        return WKIM_OK;
     }
 }
 

@@ -16,6 +16,7 @@
 #include "http/probe.h"
 #include "http/robot.h"
 #include "http/route.h"
+#include "http/validate/validate.h"
 #include "node/node.h"
 
 #include <event2/listener.h>
@@ -412,6 +413,7 @@ int wk_http_start(struct wk_http **out, wkim_node *node, const wkim_config *cfg,
         *err = *wkim_last_error();
     wk_accounts_share(accounts, host->keyring);
     atomic_store(&h->accounts, accounts);
+    h->handle = wk_validate_and_handle;
     if (rc == WKIM_OK && (rc = wk_client_api_new(&h->client_api, cfg)) != WKIM_OK)
         rc = http_fail(err, rc, "client API");
     if (rc == WKIM_OK && wk_workers_start(&h->workers) != WKIM_OK)

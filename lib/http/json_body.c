@@ -84,7 +84,8 @@ int wk_json_body_parse(struct wk_req *r, const char *text, size_t n, json_error_
     /* WuKongIM drops what follows the first value, and the first of two members with one name. */
     const size_t rest = wk_req_has_dialect(r) ? JSON_DISABLE_EOF_CHECK : JSON_REJECT_DUPLICATES;
 
-    r->root = json_load_callback(json_body_feed, &m, rest | JSON_DECODE_ANY | JSON_ALLOW_NUL, error);
+    r->root =
+        json_load_callback(json_body_feed, &m, rest | JSON_DECODE_ANY | JSON_ALLOW_NUL, error);
     if (!r->root || m.rc != WKIM_OK)
         wk_json_body_free(r);
     return m.rc;

@@ -339,8 +339,8 @@ static int openapi_is_in_path(const char *path, wkim_slice name)
 
 /* Describes the parameters of "a=1&b=x".  Those of the example have their value beside the schema,
  * the others within it. */
-static void openapi_put_parameters(const struct place *at, const struct wk_route_doc *d, const char *list,
-                                   int other)
+static void openapi_put_parameters(const struct place *at, const struct wk_route_doc *d,
+                                   const char *list, int other)
 {
     struct wk_jsonbuf *b = at->b;
     wkim_slice rest = wk_text_slice(list), pair, name, value;
@@ -553,8 +553,8 @@ static void openapi_put_responses(const struct place *at, const struct wk_route_
     wk_jsonbuf_lit(b, "},");
 }
 
-static void openapi_put_operation(struct place *at, const struct wk_route_doc *row, const char *method,
-                                  const char *section)
+static void openapi_put_operation(struct place *at, const struct wk_route_doc *row,
+                                  const char *method, const char *section)
 {
     struct wk_jsonbuf *b = at->b;
     const struct wk_route_doc *described = wk_route_doc_described(row);
@@ -610,7 +610,8 @@ static int openapi_is_shown(const struct place *at, const struct wk_route_doc *d
 static int openapi_is_first(const struct place *at, size_t i)
 {
     for (size_t k = 0; k < i; k++) {
-        if (openapi_is_shown(at, &wk_route_docs[k]) && strcmp(wk_route_docs[k].path, wk_route_docs[i].path) == 0)
+        if (openapi_is_shown(at, &wk_route_docs[k]) &&
+            strcmp(wk_route_docs[k].path, wk_route_docs[i].path) == 0)
             return 0;
     }
     return openapi_is_shown(at, &wk_route_docs[i]);
@@ -631,11 +632,13 @@ static void openapi_put_paths(struct place *at)
         openapi_put_path(at->b, wk_route_docs[i].path);
         wk_jsonbuf_lit(at->b, "\":{");
         for (size_t k = i; k < wk_route_docs_count; k++) {
-            if (!openapi_is_shown(at, &wk_route_docs[k]) || strcmp(wk_route_docs[k].path, wk_route_docs[i].path) != 0)
+            if (!openapi_is_shown(at, &wk_route_docs[k]) ||
+                strcmp(wk_route_docs[k].path, wk_route_docs[i].path) != 0)
                 continue;
             if (strcmp(wk_route_docs[k].method, "ANY") == 0)
                 openapi_put_operation(at, &wk_route_docs[k], "GET", section);
-            openapi_put_operation(at, &wk_route_docs[k], strcmp(wk_route_docs[k].method, "GET") == 0 ? "GET" : "POST",
+            openapi_put_operation(at, &wk_route_docs[k],
+                                  strcmp(wk_route_docs[k].method, "GET") == 0 ? "GET" : "POST",
                                   section);
         }
         wk_jsonbuf_chop(at->b, ',');

@@ -6,13 +6,11 @@
 #include "http/auth/origin.h"
 #include "http/client/client.h"
 #include "http/conn.h"
-#include "http/decode.h"
 #include "http/json_body.h"
 #include "http/memory.h"
 #include "http/metrics/metrics.h"
 #include "http/route.h"
 #include "http/text.h"
-#include "http/validate/validate.h"
 #include "node/cluster.h"
 #include "node/node.h"
 #include "node/health/ready.h"
@@ -417,7 +415,7 @@ void wk_req_next_page(struct wk_http_thread *t)
     STAILQ_REMOVE_HEAD(&t->pages, turn);
     t->n_pages--;
     if (r->conn || r->relayed)
-        wk_validate_and_handle(r);
+        t->http->handle(r);
     else
         r->answered = 1; /* nobody is there */
     wk_req_settle(r);
@@ -446,8 +444,8 @@ static void request_run(struct wk_req *r)
         return;
     if (wk_req_is_client(r))
         r->thread->http->client_api->handle(r);
-    else if (!wk_validate_reads_body(r) || !wk_decode_ahead(r, wk_validate_and_handle))
-        wk_validate_and_handle(r);
+    else
+        r->thread->http->handle(r);
 }
 
 void wk_req_resume(struct wk_req *r)

@@ -7,10 +7,15 @@
 #include "http/examples.def"
 
 const struct wk_route_doc wk_route_docs[] = {
-#define WK_SECTION(en, zh) {.section = en, .section_zh = zh},
+#define WK_SECTION(en, zh) { .section = en, .section_zh = zh },
 #define WK_ROUTE(side_, method_, path_, handler_, decode, needs_, body_, ...)                      \
-    {.side = WK_SIDE_##side_, .method = method_, .path = path_, .needs = needs_,                   \
-     .handler = handler_, .body = &wk_body_##body_, __VA_ARGS__},
+    { .side = WK_SIDE_##side_,                                                                     \
+      .method = method_,                                                                           \
+      .path = path_,                                                                               \
+      .needs = needs_,                                                                             \
+      .handler = handler_,                                                                         \
+      .body = &wk_body_##body_,                                                                    \
+      __VA_ARGS__ },
 #include "http/routes.def"
 #undef WK_ROUTE
 };

@@ -165,6 +165,7 @@ struct wk_http {
     struct wk_accounts *_Atomic accounts; /* owned; see wk_http_reload */
     struct wk_attempts attempts;
     struct wk_client_api *client_api; /* owned */
+    void (*handle)(struct wk_req *r); /* validates a request, and runs its handler */
     struct wk_workers workers;
     pthread_mutex_t transfers_lock;
     LIST_HEAD(, wk_transfer) transfers; /* those under way, transfer/transfer.c */
@@ -190,7 +191,7 @@ struct wk_http {
     _Atomic int64_t memory;       /* bytes of requests under way, beside their bodies */
     _Atomic uint64_t bytes_in, bytes_out; /* bodies */
     _Atomic uint64_t failed_sends;
-    _Atomic uint64_t ignored[WK_HTTP_IGNORED_MAX]; /* hashes of names in the log, validate/names.c */
+    _Atomic uint64_t ignored[WK_HTTP_IGNORED_MAX]; /* hashes of logged names, validate/names.c */
     struct wk_http_sends sends[WK_HTTP_SEND_CELLS];
     struct wk_http_cpu cpu;
     _Atomic uint64_t epoch;       /* the content epoch, api/epoch.c */

@@ -446,7 +446,7 @@ NO_ROW = {
 STRANGERS = [("{}", kind) for kind in (*range(1, 13), 200)] + [("{}|shop", 3), ("{}@user", 1), ("{}@user", 11), ("{}____cmd", 1)]
 # What a route needs beside the body of towards().
 OWN_FIELDS = {"/message/event": {"message_id": 0, "payload": {"kind": "text", "delta": "hello"}},
-              "/message/syncack": {"last_message_seq": 1}, "/group/settings": {"who_adds": "all"},
+              "/message/syncack": {"last_message_seq": 1}, "/group/settings": {"who_adds": "all"}, "/file/links": {"file_ids": []},
               "/push/register": {"device_id": "d", "provider": "fcm", "token": "t"}, "/push/unregister": {"device_id": "d"}}
 
 

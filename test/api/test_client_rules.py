@@ -52,7 +52,8 @@ class Rules(EnforcedSends, srv.Running, unittest.TestCase):
         self.start(tokenAuthOn=True, clients={"channelTypes": rules.TYPES}, customerService={"visitorsOn": True})
         rules.make_channels(self.server)
         contents = [(0, TEXT), (rules.SYNC_ONCE, TEXT), (rules.NO_PERSIST, rules.TYPING), (0, '{"type":1000}')]
-        for uid, channel, (flags, payload) in itertools.product(rules.SENDERS, rules.CHANNELS, contents):
+        typed = [channel for channel in rules.CHANNELS if channel[1]]     # The API takes type 0 for a missing one.
+        for uid, channel, (flags, payload) in itertools.product(rules.SENDERS, typed, contents):
             self.assertEqual(send(self.server, uid, channel, payload, flags),
                              rules.reason(rules.TYPES, uid, channel, flags, payload), (uid, channel, flags, payload))
         self.assertEqual([send(self.server, "guest___vstr", BEN, "x" * size) for size in (1, 200000)], [SENT, rules.NOT_ALLOWED])

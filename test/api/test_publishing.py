@@ -75,7 +75,7 @@ class Scene:
         self.caller = Caller(server, self.user)
         self.clients: list[Any] = []
         if kind != "direct":
-            self.call("/channel", **self.channel, open=1, subscribers=[self.user, self.witness] if kind == "group" else [])
+            self.call("/channel", **self.channel, open=int(kind != "group"), subscribers=[self.user, self.witness] if kind == "group" else [])
         if admin and kind == "group":
             self.call("/group/member", **self.channel, member=self.witness, role="owner")
         if admin and kind != "direct":

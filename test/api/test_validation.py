@@ -54,7 +54,7 @@ def written(path):
 
 def misspellings(name, has_loose_names=False):
     camel = re.sub(r"_(\w)", lambda letter: letter[1].upper(), name)
-    return ([camel] if camel != name and not has_loose_names else []) + [name + name[-1]] + ([name[:-2] + name[-1]] if len(name) > 5 else [])
+    return ([camel] if camel != name and not has_loose_names else []) + [name + name[-1]] + ([name[:-2] + name[-1], name[1::-1] + name[2:]] if len(name) > 5 else [])
 
 
 def wrong_values(field):

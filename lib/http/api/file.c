@@ -252,7 +252,8 @@ void wk_api_file_list(struct wk_req *r)
 
     while (b && kind <= WKIM_FILE_OTHER && !wk_slice_eq(b->kind, wk_str(kinds[kind])))
         kind++;
-    if (!b || !wk_coded_require(r, kind <= WKIM_FILE_OTHER, "kind must be image, video, audio or other"))
+    if (!b ||
+        !wk_coded_require(r, kind <= WKIM_FILE_OTHER, "kind must be image, video, audio or other"))
         return;
     const uint32_t limit = b->limit < WKIM_FILE_PAGE_MAX ? (uint32_t)b->limit : WKIM_FILE_PAGE_MAX;
 

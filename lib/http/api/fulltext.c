@@ -7,10 +7,11 @@
 #include "http/decode.h"
 #include "http/route.h"
 
-/* For /docs and the validator: fulltext/request.c reads the body, since C programs pass the same JSON. */
+/* For /docs and the validator.  fulltext/request.c reads the body, which C programs pass too. */
 #define F(member, type) { .name = #member, .kind = WK_FIELD_##type }
 static const struct wk_field channel_fields[] = { F(channel_id, STR), F(channel_type, U8) };
-#define CHANNELS { .name = "channels", .kind = WK_FIELD_OBJECTS, .sub = channel_fields, .sub_count = 2 }
+#define CHANNELS                                                                                   \
+    { .name = "channels", .kind = WK_FIELD_OBJECTS, .sub = channel_fields, .sub_count = 2 }
 #define FILTERS                                                                                    \
     F(payload, JSON), F(payload_types, I64S), F(from_uid, STR), F(channel_id, STR),                \
         F(channel_type, U8), F(topic, STR), F(start_time, U64), F(end_time, U64), F(page, I64),    \

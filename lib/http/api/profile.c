@@ -65,7 +65,8 @@ static const struct people_body *profile_decode(struct wk_req *r)
     if (!b->has_login_uid)
         b->login_uid = b->uid;
     const bool valid =
-        wk_coded_require(r, b->login_uid.n || !json_is_true(b->enforce), "enforce needs login_uid") &&
+        wk_coded_require(r, b->login_uid.n || !json_is_true(b->enforce),
+                         "enforce needs login_uid") &&
         wk_coded_require(r, !b->uid.n || wk_slice_eq(b->uid, b->login_uid),
                          "uid and login_uid name different users") &&
         wk_coded_require(r, b->uids.n <= PAGE_MAX, "uids has more than 200 entries") &&

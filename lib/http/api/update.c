@@ -200,9 +200,8 @@ void wk_api_message_pin(struct wk_req *r)
 {
     const struct update_body *b = update_decode(r);
 
-    if (!b ||
-        !wk_coded_require(r, b->login_uid.n || !json_is_true(b->enforce),
-                          "enforce needs login_uid"))
+    if (!b || !wk_coded_require(r, b->login_uid.n || !json_is_true(b->enforce),
+                                "enforce needs login_uid"))
         return;
     const wkim_pin pin = { .size = sizeof(pin),
                            .login_uid = b->login_uid,

@@ -165,7 +165,7 @@ void wk_api_user_systemuids_remove(struct wk_req *r)
 }
 
 /* Nodes of version 2 push their cache to each other with these two.  Here every node has the
- * accounts in the data of their slot.  There is no cache to change, so the request is only validated. */
+ * accounts in the data of their slot.  There is no cache to change, so nothing is done. */
 void wk_api_user_systemuids_cache(struct wk_req *r)
 {
     wk_answer_ok(r);

@@ -4,8 +4,11 @@
  * user and with the access rule. */
 #ifndef WK_HTTP_CLIENT_CLIENT_H
 #define WK_HTTP_CLIENT_CLIENT_H
+#include "base/slice.h"
 #include "http/request.h"
 #include "quota/rates.h"
+
+#include <strings.h>
 
 /* This is how answer.c and request.c reach the exchange of a request (tunnel.h). */
 struct wk_exchange_ops {
@@ -76,11 +79,23 @@ struct wk_client_row {
 const struct wk_client_row *wk_client_row_of(const struct wk_req *r);
 /* restrict.c: rewrites the body of an authenticated request, and runs the handler. */
 void wk_client_restrict(struct wk_req *r);
+
+static inline bool wk_client_is_visitor(const struct wk_req *r, wkim_slice uid)
+{
+    const wkim_slice suffix = r->thread->http->client_api->visitors.suffix;
+
+    return suffix.n && wk_slice_ends_with(uid, suffix);
+}
+
 /* visitor.c: takes the place of the token check for a uid that needs no token. */
-bool wk_client_is_visitor(const struct wk_req *r, wkim_slice uid);
 void wk_client_visit(struct wk_req *r);
 /* For a request that needs clientApi.selfService on the client port.  False: it is answered. */
 bool wk_client_self_service(struct wk_req *r);
 /* Whether the server supplies this field of a body, so that clients leave it out. */
-bool wk_client_field_is_set(const char *name);
+static inline bool wk_client_field_is_set(const char *name)
+{
+    return strcasecmp(name, "uid") == 0 || strcasecmp(name, "login_uid") == 0 ||
+           strcasecmp(name, "enforce") == 0 || strcasecmp(name, "notify_cmd") == 0 ||
+           strcasecmp(name, "device_flag") == 0;
+}
 #endif

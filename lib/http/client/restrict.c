@@ -16,12 +16,6 @@ static bool restrict_is_user(const char *name)
     return strcasecmp(name, "uid") == 0 || strcasecmp(name, "login_uid") == 0;
 }
 
-bool wk_client_field_is_set(const char *name)
-{
-    return restrict_is_user(name) || strcasecmp(name, "enforce") == 0 ||
-           strcasecmp(name, "notify_cmd") == 0 || strcasecmp(name, "device_flag") == 0;
-}
-
 static bool restrict_route_has(const struct wk_req *r, const char *name)
 {
     return wk_field_find(r->route->body->fields, r->route->body->n, name) != NULL;

@@ -143,13 +143,6 @@ static void visitor_post(struct wk_req *r)
                            visitor_calls(r, "/profiles") ? json_object_get(r->root, "uids") : NULL);
 }
 
-bool wk_client_is_visitor(const struct wk_req *r, wkim_slice uid)
-{
-    const wkim_slice suffix = r->thread->http->client_api->visitors.suffix;
-
-    return suffix.n && wk_slice_ends_with(uid, suffix);
-}
-
 void wk_client_visit(struct wk_req *r)
 {
     if (!visitor_may_call(r))

@@ -1,9 +1,10 @@
 /* Walks through a parsed body, and checks each value against its field. */
+#include "http/validate/check.h"
+
 #include "base/json.h"
 #include "base/slice.h"
 #include "http/answer.h"
 #include "http/text.h"
-#include "http/validate/check.h"
 
 #include <stdio.h>
 #include <string.h>
@@ -59,11 +60,10 @@ static enum verdict body_refuse_as_go(const struct wk_check *c, const struct val
         (void)snprintf(number, sizeof(number), " %lld", json_integer_value(v->json));
     else if (json_is_real(v->json))
         (void)snprintf(number, sizeof(number), " with a decimal point or exponent");
-    (void)snprintf(text, sizeof(text),
-                   "json: cannot unmarshal %s%s into Go struct field %s.%s%s%s of type %s",
-                   body_go_type_of(v->json), number, c->r->route->body->type,
-                   c->parent ? c->parent : "", c->parent ? "." : "", v->field->name,
-                   kinds[v->field->kind].go);
+    (void)snprintf(
+        text, sizeof(text), "json: cannot unmarshal %s%s into Go struct field %s.%s%s%s of type %s",
+        body_go_type_of(v->json), number, c->r->route->body->type, c->parent ? c->parent : "",
+        c->parent ? "." : "", v->field->name, kinds[v->field->kind].go);
     (void)wk_decode_refuse(c->r, text);
     return REFUSED;
 }
@@ -79,8 +79,10 @@ static const char *body_describe(const json_t *v, char number[32])
     case JSON_TRUE: return "true";
     case JSON_FALSE: return "false";
     case JSON_NULL: return "null";
-    default: (void)snprintf(number, 32, "%lld", json_integer_value(v)); return number;
+    default: break;
     }
+    (void)snprintf(number, 32, "%lld", json_integer_value(v));
+    return number;
 }
 
 static enum verdict body_refuse(const struct wk_check *c, const struct value *v, const char *rest)
@@ -267,10 +269,13 @@ static bool body_check_object(struct wk_check *c, const struct wk_shape *shape,
         if (!f || json_is_null(json))
             continue;
         const ptrdiff_t i = f - shape->fields;
-        const struct value v = {
-            json, object, f, shape->of[i].trait, shape->of[i].words, shape->of[i].inner,
-            WK_CHECK_NO_INDEX
-        };
+        const struct value v = { json,
+                                 object,
+                                 f,
+                                 shape->of[i].trait,
+                                 shape->of[i].words,
+                                 shape->of[i].inner,
+                                 WK_CHECK_NO_INDEX };
         const enum verdict verdict = body_check_value(c, &v);
 
         if (verdict == REFUSED)

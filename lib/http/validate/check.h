@@ -1,4 +1,4 @@
-/* What the parts of the validator share.  A function that returns false has answered the request. */
+/* What the parts of the validator share.  A function that returns false has answered. */
 #ifndef WK_HTTP_VALIDATE_CHECK_H
 #define WK_HTTP_VALIDATE_CHECK_H
 
@@ -27,7 +27,7 @@ struct wk_given {
     uint32_t filled;  /* Nor are they blank, empty, 0 or false. */
 };
 
-/* validate.c.  The message of a refusal begins with the field's path, which may be followed by a
+/* check.c.  The message of a refusal begins with the field's path, which may be followed by a
  * place in its list. */
 void wk_check_path(const struct wk_check *c, const char *name, char out[WK_CHECK_PATH_BYTES]);
 bool wk_check_refuse(const struct wk_check *c, const char *name, const char *format, ...)

@@ -1,13 +1,14 @@
 /* Refuses an id with blanks at its ends, unless that user or channel exists.
  *
  * Such an id is nearly always a slip, and would make a second user whom nobody can tell from the
- * first.  But earlier releases, the dialects and the library accept it, so what they have stored must
- * stay within reach.  Neither a user nor a channel needs a row of any one kind, so the places where
- * they leave a trace are asked in turn.  Ordinary requests never come here. */
+ * first.  But earlier releases, the dialects and the library accept it, so what they have stored
+ * must stay within reach.  Neither a user nor a channel needs a row of any one kind, so the places
+ * where they leave a trace are asked in turn.  Ordinary requests never come here. */
+#include "http/validate/check.h"
+
 #include "base/slice.h"
 #include "http/answer.h"
 #include "http/text.h"
-#include "http/validate/check.h"
 
 #include <wkim/channel.h>
 #include <wkim/conversation.h>
@@ -26,7 +27,17 @@ struct wk_padded_id {
     char path[WK_CHECK_PATH_BYTES];
 };
 
-enum trace { DEVICES, CONVERSATIONS, FLAGS, SUBSCRIBED, DENIED, ALLOWED, CHANNEL, MESSAGES, TRACES };
+enum trace {
+    DEVICES,
+    CONVERSATIONS,
+    FLAGS,
+    SUBSCRIBED,
+    DENIED,
+    ALLOWED,
+    CHANNEL,
+    MESSAGES,
+    TRACES
+};
 
 struct search {
     struct wk_http_call call; /* This comes first, and its index is the trace. */
@@ -99,7 +110,8 @@ static int ids_ask(struct search *s)
     case CONVERSATIONS: return wkim_conversation_channels(node, x->id, queue, tag);
     case FLAGS: return wkim_channel_get(node, x->id, WKIM_CHANNEL_PERSON, queue, tag);
     case CHANNEL: return wkim_channel_get(node, x->id, x->channel_type, queue, tag);
-    case MESSAGES: return wkim_message_last(node, WK_LIT(""), x->id, x->channel_type, 0, queue, tag);
+    case MESSAGES:
+        return wkim_message_last(node, WK_LIT(""), x->id, x->channel_type, 0, queue, tag);
     default:
         return wkim_channel_list_has(node, lists[s->call.index], x->channel_id, x->channel_type,
                                      x->id, queue, tag);
@@ -130,9 +142,10 @@ static void ids_next_trace(struct search *s)
             return;
         }
     }
-    (void)snprintf(text, sizeof(text), "%s has blanks at an end of \"%.*s\", and there is no such %s",
-                   s->id->path, s->id->id.n < 100 ? (int)s->id->id.n : 100,
-                   (const char *)s->id->id.p, s->id->is_user ? "user" : "channel");
+    (void)snprintf(text, sizeof(text),
+                   "%s has blanks at an end of \"%.*s\", and there is no such %s", s->id->path,
+                   s->id->id.n < 100 ? (int)s->id->id.n : 100, (const char *)s->id->id.p,
+                   s->id->is_user ? "user" : "channel");
     wk_answer_invalid(s->call.req, s->id->path, text);
 }
 

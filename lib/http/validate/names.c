@@ -1,11 +1,12 @@
 /* Decides about a name that the route does not have, and finds the one that was meant. */
+#include "http/validate/check.h"
+
 #include "base/hash.h"
 #include "base/logger.h"
 #include "base/slice.h"
 #include "config/config.h"
 #include "http/client/client.h"
 #include "http/text.h"
-#include "http/validate/check.h"
 
 #include <ctype.h>
 #include <stdio.h>
@@ -14,7 +15,8 @@
 
 #define WORD_BYTES 48       /* This is more than the name of any field. */
 #define SPELT_LETTERS_MIN 5 /* Shorter names are close to other words, as `on` is to `os`. */
-#define NO_RIGHTS "this route takes no login_uid%s, so it would not limit the request to that user's rights"
+#define NO_RIGHTS                                                                                  \
+    "this route takes no login_uid%s, so it would not limit the request to that user's rights"
 
 static const struct their_field {
     const char *path, *name, *lacking;
@@ -66,7 +68,7 @@ const struct wk_field *wk_check_find_loosely(const struct wk_shape *shape, const
     return NULL;
 }
 
-/* Returns the field outside the bits `except` of which the name is a likely misspelling, or NULL. */
+/* Returns the field outside the bits `except` that the name probably misspells, or NULL. */
 static const char *names_misspelt(const struct wk_shape *shape, uint32_t except, const char *name)
 {
     for (size_t i = 0; i < shape->n; i++) {
@@ -121,7 +123,8 @@ static bool names_list_fields(const struct wk_check *c, const struct wk_shape *s
         if (!wk_req_is_client(c->r) || !wk_client_field_is_set(field))
             n += (size_t)snprintf(all + n, sizeof(all) - n, "%s%s", n ? ", " : "", field);
     }
-    return wk_check_refuse(c, name, " is not a field of this route, which takes %s", n ? all : "none");
+    return wk_check_refuse(c, name, " is not a field of this route, which takes %s",
+                           n ? all : "none");
 }
 
 /* The log names each ignored field of a route once, until it has named WK_HTTP_IGNORED_MAX. */
@@ -139,8 +142,8 @@ static void names_log_ignored(const struct wk_check *c, const char *name)
 
         if (!known && atomic_compare_exchange_strong(&http->ignored[i], &known, hash)) {
             wk_check_path(c, name, path);
-            wk_service_logf(http->host.log, WKIM_LOG_WARN, "http_field_ignored", "route=%s field=%s",
-                            c->r->route->path,
+            wk_service_logf(http->host.log, WKIM_LOG_WARN, "http_field_ignored",
+                            "route=%s field=%s", c->r->route->path,
                             wk_log_quote(quoted, sizeof(quoted), path, strlen(path)));
             return;
         }

@@ -1,8 +1,9 @@
 /* Checks the parameters of a query.  A dialect asks only for the required ones, and reads a value
  * that is no number as 0. */
+#include "http/validate/check.h"
+
 #include "base/slice.h"
 #include "http/text.h"
-#include "http/validate/check.h"
 
 #include <stdio.h>
 #include <string.h>
@@ -54,7 +55,8 @@ static bool query_check_value(struct wk_check *c, const struct wk_field *f, wkim
     wkim_slice value;
 
     if (!wk_req_unescape(c->r, raw, &value) || (raw.n && memchr(raw.p, ';', raw.n)))
-        return wk_check_refuse(c, f->name, " must be percent-encoded, with %%25 for %% and %%3B for ;");
+        return wk_check_refuse(c, f->name,
+                               " must be percent-encoded, with %%25 for %% and %%3B for ;");
     if (is_repeated && !wk_slice_eq(value, wk_req_query(c->r, f->name)))
         return wk_check_refuse(c, f->name, " is given twice, with different values");
     const char *problem = value.n ? query_problem(c, f, trait, value) : NULL;

@@ -1,128 +1,8 @@
-/* Runs the validator, and holds the rules that a body and a query have in common. */
 #include "http/validate/validate.h"
 
-#include "http/answer.h"
-#include "http/client/client.h"
 #include "http/validate/check.h"
 
-#include <stdarg.h>
-#include <stdio.h>
-#include <string.h>
-
-void wk_check_path(const struct wk_check *c, const char *name, char out[WK_CHECK_PATH_BYTES])
-{
-    if (!c->parent)
-        (void)snprintf(out, WK_CHECK_PATH_BYTES, "%.64s", name);
-    else if (c->index == WK_CHECK_NO_INDEX)
-        (void)snprintf(out, WK_CHECK_PATH_BYTES, "%s.%.64s", c->parent, name);
-    else
-        (void)snprintf(out, WK_CHECK_PATH_BYTES, "%s[%zu].%.64s", c->parent, c->index, name);
-}
-
-bool wk_check_refuse(const struct wk_check *c, const char *name, const char *format, ...)
-{
-    char path[WK_CHECK_PATH_BYTES], text[800];
-    va_list arguments;
-
-    wk_check_path(c, name, path);
-    const size_t n = (size_t)snprintf(text, sizeof(text), "%s", path);
-
-    va_start(arguments, format);
-    (void)vsnprintf(text + n, sizeof(text) - n, format, arguments);
-    va_end(arguments);
-    wk_answer_invalid(c->r, path, text);
-    return false;
-}
-
-const char *wk_check_range(const struct wk_check *c, const struct wk_field *f, enum wk_trait trait,
-                           uint64_t number)
-{
-    if (c->is_strict && trait == WK_TRAIT_FLAG)
-        return number <= 1 ? NULL : "the number 0 or 1";
-    if (c->is_strict && trait == WK_TRAIT_DEVICE)
-        return number + 1 <= UINT8_MAX + 1 ? NULL : "a whole number from -1 to 255";
-    if (f->kind == WK_FIELD_U8)
-        return number <= UINT8_MAX ? NULL : "a whole number from 0 to 255";
-    if (f->kind == WK_FIELD_U32)
-        return number <= UINT32_MAX ? NULL : "a whole number from 0 to 4294967295";
-    return NULL;
-}
-
-static const struct wk_field *validate_first(const struct wk_shape *shape, uint32_t bits)
-{
-    return &shape->fields[__builtin_ctz(bits)];
-}
-
-static const char *validate_emptiness(const struct wk_field *f)
-{
-    switch (f->kind) {
-    case WK_FIELD_U8:
-    case WK_FIELD_U32:
-    case WK_FIELD_U64:
-    case WK_FIELD_I64:
-    case WK_FIELD_DECIMAL: return "0";
-    case WK_FIELD_BOOL: return "false";
-    default: return "empty";
-    }
-}
-
-static bool validate_refuse_need(const struct wk_check *c, const struct wk_shape *shape,
-                                 struct wk_given given, const struct wk_need *need)
-{
-    const uint32_t empty = need->any & given.present;
-    const struct wk_field *f = validate_first(shape, empty ? empty : need->any);
-    char others[200] = "", reason[80] = "";
-
-    if (need->their_text && !wk_req_is_client(c->r)) {
-        wk_answer_error(c->r, need->their_text);
-        return false;
-    }
-    if (empty)
-        return wk_check_refuse(c, f->name, " must not be %s", validate_emptiness(f));
-    for (uint32_t bits = need->any & (need->any - 1); bits; bits &= bits - 1) {
-        const size_t n = strlen(others);
-
-        (void)snprintf(others + n, sizeof(others) - n, " or %s", validate_first(shape, bits)->name);
-    }
-    if (need->when)
-        (void)snprintf(reason, sizeof(reason), " with %s",
-                       validate_first(shape, need->when & given.filled)->name);
-    const bool is_list = f->kind == WK_FIELD_STRS || f->kind == WK_FIELD_OBJECTS;
-
-    return wk_check_refuse(c, f->name, "%s is required%s%s", others, reason,
-                           need->may_be_empty && is_list && !*others ? "; [] is the empty list" : "");
-}
-
-/* A request without a user has the back-end's rights, so one that meant to name a user must do so.
- * WuKongIM's back-ends send an empty login_uid where they have no user. */
-static bool validate_actor(const struct wk_check *c, const struct wk_shape *shape,
-                           struct wk_given given, const json_t *object)
-{
-    const uint32_t actors = shape->login_uid | shape->uid;
-    const uint32_t unclear = given.named & ~given.filled & actors;
-
-    if (!unclear || given.filled & shape->login_uid || c->is_theirs ||
-        json_is_false(wk_decode_member(object, "enforce")))
-        return true;
-    return wk_check_refuse(c, validate_first(shape, unclear)->name,
-                           " must name the acting user; the back-end leaves it out");
-}
-
-bool wk_check_needs(const struct wk_check *c, const struct wk_shape *shape, struct wk_given given,
-                    const json_t *object)
-{
-    const struct wk_needs *needs = c->is_theirs ? &shape->theirs : &shape->ours;
-
-    for (const struct wk_need *need = needs->of; need < needs->of + needs->n; need++) {
-        const bool applies = !need->when || need->when & given.filled;
-
-        if (applies && !(need->any & (need->may_be_empty ? given.present : given.filled)))
-            return validate_refuse_need(c, shape, given, need);
-    }
-    return validate_actor(c, shape, given, object);
-}
-
-bool wk_validate_reads_body(const struct wk_req *r)
+static bool validate_reads_body(const struct wk_req *r)
 {
     const struct wk_route *route = r->route;
 
@@ -142,7 +22,7 @@ void wk_validate(struct wk_req *r, void (*then)(struct wk_req *r))
         .r = r, .rules = rules, .is_strict = is_strict, .is_theirs = !is_strict && rules->is_theirs
     };
 
-    if ((wk_validate_reads_body(r) && !wk_check_body(&c)) || !wk_check_query(&c))
+    if ((validate_reads_body(r) && !wk_check_body(&c)) || !wk_check_query(&c))
         return;
     if (c.padded)
         wk_check_find_ids(&c, then);
@@ -152,5 +32,9 @@ void wk_validate(struct wk_req *r, void (*then)(struct wk_req *r))
 
 void wk_validate_and_handle(struct wk_req *r)
 {
-    wk_validate(r, r->route->handler);
+    /* Strangers get no worker, and a body that is parsed already needs none. */
+    const bool may_wait = !r->parse && !wk_route_is_open(r->route) && validate_reads_body(r);
+
+    if (!may_wait || !wk_decode_ahead(r, wk_validate_and_handle))
+        wk_validate(r, r->route->handler);
 }

@@ -41,7 +41,7 @@ class Commands(srv.Running, unittest.TestCase):
                 srv.eventually(lambda: self.assertEqual(self.waiting(server, uids[0]), [" ".join(uids)]))
 
     def test_order_of_checks_and_texts(self):
-        server = self.serve()
+        server = self.serve({"compat": ["wukongim2"]})
         for path, body, text in (
                 ("/message/sync", {"limit": -1}, "用户uid不能为空！"),
                 ("/message/sync", {"uid": "u", "limit": -1}, "limit不能为负数！"),
@@ -87,8 +87,8 @@ class Commands(srv.Running, unittest.TestCase):
     def test_switched_off(self):
         server = self.serve({"disableCMDMessageSync": True})
         self.command(server, "c1", channel_id="bob", channel_type=1)
-        self.assertEqual(server.call("POST", "/message/sync", raw=b"{"), (200, []))
-        self.assertEqual(server.call("POST", "/message/syncack", raw=b"{"), (200, {"status": 200}))
+        self.assertEqual(server.post("/message/sync", {"uid": "bob"}), (200, []))
+        self.assertEqual(server.post("/message/syncack", {"uid": "bob", "last_message_seq": 1}), (200, {"status": 200}))
 
     def recvack(self, level, flag):
         server = self.serve({"tokenAuthOn": True})

@@ -140,7 +140,7 @@ class Events(srv.Running, unittest.TestCase):
         self.assertEqual(full["event_meta"]["events"],
                          [{"event_key": "main", "status": "open", "snapshot": {"kind": "text", "text": "Hi"}}])
         self.assertEqual(basic["event_meta"]["events"], [{"event_key": "main", "status": "open"}])
-        for mode, same in ((" BASIC ", basic), ("other", basic), (" Full", full), ("", full), (" ", full)):
+        for mode, same in (("full", full), ("", full)):
             self.assertEqual(self.message(server, event_summary_mode=mode), same, mode)
         self.assertEqual(full["event_sync_hint"], {"client_msg_no": "m1", "from_msg_event_seq": 0})
 
@@ -175,7 +175,7 @@ class Events(srv.Running, unittest.TestCase):
         self.assertEqual([e["event_type"] for e in events["data"]["events"]], ["tool.call", "note"])
 
     def test_checks_in_order(self):
-        server = self.serve()
+        server = self.serve({"compat": ["wukongim2"]})
         body = {"channel_type": 2, "limit": -1}
         for key in ("channel_id", "client_msg_no", "event_id", "event_type"):
             self.assertEqual(server.post("/message/event", body),

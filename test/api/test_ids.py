@@ -163,7 +163,7 @@ class Names(srv.Running, unittest.TestCase):
         self.assertIsNone(self.connack(server, "a@b"))
         wrong, kind = "g" + SUFFIX, {"channel_type": GROUP}
         self.refused(server, "/user/token", {"uid": "bob" + SUFFIX, "token": "t"}, SUFFIX)
-        self.refused(server, "/user/token", {"uid": "a@b", "token": "t"}, "特殊字符")
+        self.refused(server, "/user/token", {"uid": "a@b", "token": "t"}, "reserved")
         for path, more in (("/channel", {}), ("/channel/info", {}), ("/channel/delete", {}),
                            ("/channel/subscriber_add", {"subscribers": ["u"]}),
                            ("/channel/subscriber_remove", {"subscribers": ["u"]}),

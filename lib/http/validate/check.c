@@ -3,6 +3,7 @@
 
 #include "http/answer.h"
 #include "http/client/client.h"
+#include "http/text.h"
 
 #include <stdarg.h>
 #include <stdio.h>
@@ -93,6 +94,16 @@ static bool check_refuse_need(const struct wk_check *c, const struct wk_shape *s
                                                                      : "");
 }
 
+/* Whether the body, or the query if `object` is NULL, sets enforce to false. */
+static bool check_is_unenforced(const struct wk_check *c, const json_t *object)
+{
+    bool enforce = true;
+
+    if (object)
+        return json_is_false(wk_decode_member(object, "enforce"));
+    return wk_text_bool(wk_req_query(c->r, "enforce"), &enforce) && !enforce;
+}
+
 /* A request without a user has the back-end's rights, so one that meant to name a user must do so.
  * WuKongIM's back-ends send an empty login_uid where they have no user. */
 static bool check_actor(const struct wk_check *c, const struct wk_shape *shape,
@@ -102,7 +113,7 @@ static bool check_actor(const struct wk_check *c, const struct wk_shape *shape,
     const uint32_t unclear = given.named & ~given.filled & actors;
 
     if (!unclear || given.filled & shape->login_uid || c->is_theirs ||
-        json_is_false(wk_decode_member(object, "enforce")))
+        check_is_unenforced(c, object))
         return true;
     return wk_check_refuse(c, check_first(shape, unclear)->name,
                            " must name the acting user; the back-end leaves it out");

@@ -26,7 +26,7 @@ def protected():
 
 
 class Access(srv.Running, unittest.TestCase):
-    def check(self, client, allowed, v2_status):
+    def check(self, client, allowed):
         """Calls every route, and returns the answers of the allowed ones."""
         answers = []
         for method, path, grant in protected():
@@ -34,12 +34,11 @@ class Access(srv.Running, unittest.TestCase):
                 status, answer = client.call(method, path)
                 if allowed(grant) or path in ANY_ACCOUNT:
                     self.assertNotIn(status, (401, 403, 500), answer)
-                    self.assertNotIn("没有权限", str(answer))
                     answers.append(answer)
                 elif path.startswith("/manager/v1/"):
                     self.assertEqual((status, answer["error"]["code"]), (403, "forbidden"))
                 else:
-                    self.assertEqual((status, answer["status"]), (v2_status, 403))
+                    self.assertEqual((status, answer["code"]), (403, "forbidden"))
         return str(answers)
 
     def serve_private_data(self, options):
@@ -67,12 +66,12 @@ class Access(srv.Running, unittest.TestCase):
 
     def test_as_guest(self):
         guest = Manager([self.serve_private_data({})], "guest", "guest")
-        self.assertNotIn("private-uid", self.check(guest, GUEST_GRANTS.__contains__, 403))
+        self.assertNotIn("private-uid", self.check(guest, GUEST_GRANTS.__contains__))
         self.assertEqual(guest.call("GET", "/varz", show="conn")[0], 403)
 
     def test_as_a_read_only_account(self):
         reader = Manager([self.serve_private_data({**ACCOUNTS, "mode": "debug"})], "reader")
-        seen = self.check(reader, lambda grant: grant.endswith(":r"), 400)
+        seen = self.check(reader, lambda grant: grant.endswith(":r"))
         self.assertIn("private-uid", seen)
         self.assertNotIn("private-token", seen)
         self.assertNotIn("privatePayload00", seen)
@@ -81,7 +80,7 @@ class Access(srv.Running, unittest.TestCase):
 
     def test_a_grant_of_version_2_covers_only_its_action(self):
         server = self.serve({"auth": {"users": ["old:pwd:[slotElection:w]", "new:pwd:[slot:w]"]}})
-        self.check(Manager([server], "old"), lambda grant: grant == "slotElection:w", 400)
+        self.check(Manager([server], "old"), lambda grant: grant == "slotElection:w")
         answer = Manager([server], "new").call("POST", "/cluster/slots/1/election")[1]
         self.assertEqual(answer["msg"], "slot has one replica")
 

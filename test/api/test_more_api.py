@@ -82,10 +82,11 @@ class MoreApi(srv.Running, unittest.TestCase):
         answer = self.refused(server, "/user/token/batch", {"users": [good] * 10001}, 413, "users: at most 10000")
         self.assertEqual(answer["status"], 413)
         fine = {"channel_id": "g1", "channel_type": 2}
-        for channels, text in (([], "channels不能为空！"), ([fine, {"channel_id": "", "channel_type": 2}],
-                                                          "channels[1]: 频道ID不能为空！"),
-                               ([fine, {"channel_id": "g2"}], "channels[1]: 频道类型错误！"),
-                               ([fine, {"channel_id": "a#b", "channel_type": 2}], "channels[1]: 频道ID不能包含特殊字符！")):
+        for channels, text in (([], "channels must not be empty"), ([fine, {"channel_id": "", "channel_type": 2}],
+                                                          "channels[1].channel_id must not be empty"),
+                               ([fine, {"channel_id": "g2"}], "channels[1].channel_type is required"),
+                               ([fine, {"channel_id": "a#b", "channel_type": 2}],
+                                "channels[1]: channel_id has a character that is reserved")):
             self.refused(server, "/channel/batch", {"channels": channels}, 400, text)
         _, info = server.call("GET", "/channel/info?channel_id=g1&channel_type=2")
         self.assertEqual(info, {"status": 404})

@@ -181,7 +181,7 @@ const char *wk_auth_user(struct wk_req *r)
     return wk_accounts_of_token(r->thread->http->accounts, wk_auth_bearer(r), wk_req_time_s(r));
 }
 
-/* With the real status, as routes below /manager/v1 answer. */
+/* With the real status, as every route answers outside the dialects. */
 static void auth_refuse_v1(struct wk_req *r, const char *user, const char *grant)
 {
     char text[80] = "Authorization header is required";
@@ -242,7 +242,7 @@ int wk_auth_require(struct wk_req *r, const char *grant)
     if (r->route->side == WK_SIDE_API ? auth_is_v1(r) || auth_account_has(r, grant)
                                       : wk_auth_has(r, grant))
         return 1;
-    if (auth_is_v1(r))
+    if (auth_is_v1(r) || !wk_req_has_dialect(r))
         auth_refuse_v1(r, wk_auth_user(r), grant);
     else
         auth_refuse_v2(r, wk_auth_user(r));

@@ -340,9 +340,7 @@ struct im_slot {
         uint64_t scanned;      /* ... when the last scan began */
     } sweep;
     struct im_reminders {      /* of the leader (remind/queue.c) */
-        struct wk_timer timer; /* Its function is set while we lead. */
-        uint64_t first_ms;     /* Apart from those of the pass, the queue has no earlier row. */
-        struct im_remind_pass *pass; /* NULL: none is under way */
+        uint64_t first_ms;     /* the earliest row that was added since the last IM_REMIND_DUE */
     } reminders;
     struct wk_buf push_news;   /* (im_push_news)*, see push_store.h */
     uint64_t push_news_from;   /* the mark of their beginning; 0: none are kept */

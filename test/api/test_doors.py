@@ -143,9 +143,11 @@ class Api(Case):
         self.assertIn("httpOpen: has no effect", server.tail(200))
 
     def test_a_token_that_went_missing_opens_nothing(self):
-        for options, environment in ({"managerToken": ""}, {}), ({}, {"WK_MANAGER_TOKEN": SECRET}), ({}, {"WK_MANAGERTOKEN": ""}):
+        for options, environment in ({"managerToken": ""}, {}), ({}, {"WK_MANAGERTOKEN": ""}):
             server = self.serve(options, environment=environment)
             self.assert_unauthorized(server.call("GET", "/connz", headers=NO_TOKEN), "manager.token")
+        with self.assertRaisesRegex(RuntimeError, "did you mean WK_MANAGERTOKEN"):
+            self.serve(environment={"WK_MANAGER_TOKEN": SECRET})
 
     def test_a_sample_token_works_only_for_direct_requests(self):
         for options in {"managerToken": SAMPLE}, {"managerToken": SECRET, "previousManagerToken": SAMPLE}:

@@ -19,10 +19,11 @@ import statistics
 import subprocess
 import sys
 import tempfile
+import threading
 from collections.abc import Iterator, Mapping
 
 from app_cluster import post_all, registration
-from programs import SERVER, Api, Failed, Node, Program, Wkim, srv
+from programs import SERVER, Api, Failed, Node, Program, Wkim
 
 import wkproto  # programs.py has put test/api on the path
 from receiver import Endpoint
@@ -61,12 +62,12 @@ class CountedNode(Node):
 
 @contextlib.contextmanager
 def running(program: pathlib.Path, node: type[Node], nodes: int, with_events: bool,
-            more: Mapping[str, str]) -> Iterator[tuple[Wkim, list[int]]]:
-    """Also yields the sizes of the requests that the receiver of the events has got."""
-    requests: list[int] = []
+            more: Mapping[str, str]) -> Iterator[tuple[Wkim, threading.Semaphore]]:
+    """Also yields the count of the requests that the receiver of the events has got."""
+    requests = threading.Semaphore(0)
 
-    def respond(_path: str, _headers: object, body: bytes) -> tuple[int, Mapping[str, str], bytes]:
-        requests.append(len(body))
+    def respond(_path: str, _headers: object, _body: bytes) -> tuple[int, Mapping[str, str], bytes]:
+        requests.release()
         return 200, {}, b""
 
     with tempfile.TemporaryDirectory(prefix="wkim-perf-") as folder, contextlib.closing(Endpoint(respond)) as endpoint:
@@ -93,11 +94,11 @@ def instructions(program: pathlib.Path, load: str, with_events: bool, messages: 
 
         def send(count: int) -> None:
             for _ in range(count):
-                expected = len(requests) + (2 if with_events and not members else 0)
                 answer = sender.say(*channel, "x" * 200, flags=wkproto.RED_DOT, number=os.urandom(8).hex())
                 if not answer or answer["reasonCode"] != 1 or not all(reader.wait("RECV") for reader in readers):
                     raise Failed(f"a message was refused or not delivered: {answer}")
-                srv.wait_for(lambda expected=expected: len(requests) >= expected, what="the events")
+                if with_events and not members and not (requests.acquire(timeout=60) and requests.acquire(timeout=60)):
+                    raise Failed("msg.offline or msg.push did not arrive")
 
         send(10)
         for _ in range(COUNTS):
@@ -113,7 +114,7 @@ def group_rate(args: argparse.Namespace, silent: int = 0, offline: int = 0) -> f
         post_all(server.nodes[0], "/push/register", map(registration, uids))
         got = server.load("fanout", args.seconds, "--members", args.members - offline, "--offline", offline, "--silent", silent,
                           "--size", 32, "--window", 4, "--warmup", OVERDUE_S)
-        if silent and not requests:
+        if silent and not requests.acquire(blocking=False):
             raise Failed("the silent members were not notified")
         rate: float = got["acks_per_s"]
         return rate

@@ -184,7 +184,7 @@ class MobileSdks(Case):
         ann["recalled"].ok("/message/revoke", message_id=ids["recalled"][0])
         ann["shortened"].ok("/message/delete", message_seqs=[3])
         ann["new"].send(text("4"))
-        User(self.server, "bob", channel_id="answered", channel_type=2).send(text("4"))
+        User(self.server, "bob", channel_id="answered", channel_type=2).send(text("4"), enforce=True)
         gone = dict.fromkeys(["deleted", "left", "denied", "disbanded"], "gone")
         self.assertEqual(self.synced(version, has), {
             "read": (1, [3, 2, 1]), "unread": (2, [3]), "cleared": (2, [3]), "emptied": (0, []),

@@ -119,7 +119,7 @@ class Mentions(Case):
                                 ("/conversations/setUnread", {"uid": "ann", "unread": 9}, 7)]:
             ann.ok(path, **body)
             self.expect(ann=None, bob=seq)
-        say(User(self.server, "bob"), mention=ALL)
+        User(self.server, "bob").send(json.dumps({"type": 1, "content": "hello", "mention": ALL}), enforce=True)
         ann.ok("/channel/subscriber_add", subscribers=["dan"])
         say(ann)
         self.expect(bob=None, cat=1, dan=None)

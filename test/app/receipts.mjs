@@ -1,5 +1,6 @@
 // `observe.reads` and `observe.unread` follow the server, and recover by themselves; part of offline.mjs.
 import assert from 'node:assert/strict';
+import { readersOf } from '../../examples/app/node_modules/wkim-client/dist/index.js';
 import { eventually } from '../sdk/suite.mjs';
 import { RUNS } from './client.mjs';
 
@@ -15,6 +16,17 @@ function follow(observable) {
 export async function receipts({ check, deviceOf, becomes, server, say, visit, unreadOf }) {
   const read = (uid, id, seq) => server.post('/conversations/read', { ...group(id), uid, message_seq: seq });
   const member = (how, id, uid) => server.post(`/channel/subscriber_${how}`, { ...group(id), subscribers: [uid] });
+
+  await check('a member who joins late is no reader of earlier messages', async () => {
+    const [id, device] = ['newcomer', await deviceOf('newcomer')];
+    await say(id, 'before', {}, id); // It is the second message.
+    const tab = await device.open({ run: RUNS.find(({ bare }) => !bare) });
+    const told = follow(tab.chat.observe.reads(tab.channel(id, 2)));
+    await member('add', id, 'late');
+    await say(id, 'after', {}, id);
+    await read('late', id, 3);
+    await becomes(() => [2, 3].map((seq) => readersOf(told().value ?? new Map(), seq).filter((uid) => uid === 'late')), [[], ['late']]);
+  });
 
   for (const [i, limits] of [{}, null].entries()) {
     await check(`${limits ? 'with' : 'without'} the cache, receipts arrive after an offline start, and follow reads and members`, async () => {

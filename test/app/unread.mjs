@@ -21,9 +21,9 @@ function check(name, body) {
   return test(name, () => body().finally(() => apps.splice(0).forEach((c) => c.chat.close())));
 }
 
-async function say(from, id, content, { root, to, ...payload } = {}) {
+async function say(from, id, content, { root, to, enforce, ...payload } = {}) {
   const { data } = await server.send(from, id, 2, { type: 1, content, mention: to && { uids: [to] }, ...payload },
-    { wait: 1, topic: root ? `re:${root}` : '' });
+    { wait: 1, enforce, topic: root ? `re:${root}` : '' });
   return data.message_seq;
 }
 
@@ -254,7 +254,7 @@ try {
     same(mentioned, [0, 3]);
   });
 
-  await check("the back-end's send for a user clears the unread count, also one that is still on its way", async () => {
+  await check("the back-end's enforced send for a user clears the unread count, also one that is still on its way", async () => {
     await server.group('race', ['eve', 'rae']);
     await say('rae', 'race', 'hello');
     const c = new App(RUNS[1], server);
@@ -270,13 +270,13 @@ try {
 
     await say('eve', 'race', 'a question');
     await eventually('it counts', () => chat().unread === 1);
-    await say('rae', 'race', 'an answer');
+    await say('rae', 'race', 'an answer', { enforce: true });
     await eventually('the send has read it', () => chat().unread === 0, BEFORE_POLL_MS);
 
     holds = true;
     await server.post('/conversations/setUnread', { uid: 'rae', ...group('race'), unread: 2 });
     await eventually('a row with the count is on its way', () => held.length);
-    await say('rae', 'race', 'fast');
+    await say('rae', 'race', 'fast', { enforce: true });
     await eventually('the send has arrived', () => chat().lastMessage.content.text === 'fast');
     holds = false;
     const counts = [];

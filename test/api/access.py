@@ -5,6 +5,7 @@ import urllib.parse
 
 import server as srv
 import wkproto
+from fields import taken
 from receiver import Endpoint
 from updates import User, b64, edit
 
@@ -68,7 +69,7 @@ class Reader(User):
             query = urllib.parse.urlencode({**self.channel, **body, "login_uid": self.uid})
             status, answer = self.server.call("GET", path + query)
         else:
-            status, answer = self.post(path, uid=self.uid, enforce=None, **body)
+            status, answer = self.post(path, enforce=None, **taken(path, {"uid": self.uid, **body}))
         if status == 200:
             return pick(answer)
         assert (status, answer.get("code")) in ((403, "channel_not_accessible"), (404, "message_not_found")), answer

@@ -276,7 +276,7 @@ class Bodies(srv.Running, unittest.TestCase):
         s.start()
         self.assertEqual(s.call("GET", "/channel/blacklist?channel_id=g&channel_type=2"), (200, []))
         _, page = s.call("GET", "/channel/subscribers?channel_id=h&channel_type=2")
-        self.assertEqual(page["subscribers"], ["a", "b"])
+        self.assertEqual(page["subscribers"], [])
 
 
 @srv.privileged

@@ -23,7 +23,7 @@ class Answers(srv.Running, unittest.TestCase):
         return [t["key"] for t in server.call("GET", "/tags" + query)[1]]
 
     def test_tags_are_found_by_the_channel_named_whole_else_by_the_key(self):
-        server = self.serve()
+        server = self.serve({"compat": ["wukongim2"]})
         for channel in ("g1", "g2"):
             server.post("/channel", {"channel_id": channel, "channel_type": 2, "subscribers": ["ann"]})
             server.post("/message/send", {"channel_id": channel, "channel_type": 2, "payload": X})
@@ -46,7 +46,7 @@ class Answers(srv.Running, unittest.TestCase):
             self.assertEqual(len(self.keys(server, "")), left, body)
 
     def test_only_the_connection_that_is_named_whole_is_kicked(self):
-        server = self.serve()
+        server = self.serve({"compat": ["wukongim2"]})
         ann = self.connect(server, "ann")
         self.connect(server, "bob")
         ids = {c["uid"]: c["id"] for c in server.call("GET", "/connz")[1]["connections"]}
@@ -97,25 +97,10 @@ class Answers(srv.Running, unittest.TestCase):
         for query, uid in (("sort=uptime", "last"), ("sort=idle&uid=u", "u0"), ("uid=u59", "u59")):
             self.assertEqual(server.call("GET", "/connz?limit=1&" + query)[1]["connections"][0]["uid"], uid)
 
-    def test_an_id_of_blanks_is_an_id_where_version_2_takes_it(self):
+    def test_an_id_of_blanks_is_refused_in_the_words_of_version_2(self):
         server = self.serve({"compat": ["wukongim2"]})
-        one = {"channel_id": " ", "channel_type": 2}
-        for path in ("blacklist_add", "blacklist_remove", "whitelist_add", "whitelist_remove"):
-            self.assertEqual(server.post("/channel/" + path, {**one, "uids": ["ann"]}), (200, {"status": 200}), path)
-            here = [m["uid"] for m in server.call("GET", "/channel/%s?channel_id=%%20&channel_type=2" % path[:9])[1]]
-            self.assertEqual(here, ["ann"] if path.endswith("add") else [])
-        for path, body in (("/channel/blacklist_remove_all", one), ("/channel/whitelist_remove_all", one),
-                           ("/channel/subscriber_remove_all", one), ("/conversations/clearUnread", {**one, "uid": " "}),
-                           ("/tmpchannel/subscriber_set", {**one, "uids": ["ann"]}),
-                           ("/conversations/setUnread", {**one, "uid": " "}),
-                           ("/conversations/delete", {**one, "uid": " "})):
-            self.assertEqual(server.post(path, body), (200, {"status": 200}), path)
-        for path in ("/conversation/sync", "/conversation/channels"):
-            self.assertEqual(server.post(path, {"uid": " ", "msg_count": 5}), (200, []), path)
-        self.assertEqual(server.call("GET", "/channel/max_message_seq?channel_id=%20&channel_type=2"),
-                         (200, {"message_seq": 0}))
-        self.assertEqual(server.call("GET", "/channel/last_message?channel_id=%20&channel_type=2"),
-                         (200, {"status": 404}))
+        status, answer = server.post("/channel/blacklist_add", {"channel_id": " ", "channel_type": 2, "uids": ["ann"]})
+        self.assertEqual((status, answer["msg"]), (400, "channel_id不能为空！"))
 
     def test_a_command_to_receivers_by_list_gets_a_number_of_its_own(self):
         server = self.serve()

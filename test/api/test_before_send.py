@@ -12,6 +12,7 @@ import unittest
 
 import server as srv
 import wkproto
+from fields import taken
 
 PERSON = 1
 SUCCESS, NOT_ALLOWED, SYSTEM_ERROR = 1, 11, 15
@@ -75,7 +76,7 @@ class BeforeSend(srv.Running, unittest.TestCase):
 
     def post(self, payload, path="/message/send", **more):
         """Starts an HTTP send; returns a function that waits for its status and body."""
-        body = {"from_uid": "ann", "channel_id": "bob", "channel_type": PERSON, "payload": b64(payload), **more}
+        body = taken(path, {"from_uid": "ann", "channel_id": "bob", "channel_type": PERSON}) | {"payload": b64(payload), **more}
         result = queue.Queue()
         threading.Thread(target=lambda: result.put(self.node.post(path, body)), daemon=True).start()
         return lambda: result.get(timeout=30)
@@ -143,7 +144,7 @@ class BeforeSend(srv.Running, unittest.TestCase):
                 result = self.post(b"spam")
                 self.request().answer(allow=False, reason_code=given)
                 message = "the msg.before_send webhook refused the message"
-                self.assertEqual(result(), (400, {"msg": message, "reason": told, "status": 400}))
+                self.assertEqual(result(), (400, {"msg": message, "reason": told, "code": "send_refused", "status": 400}))
         self.assertEqual(self.stored(), [])
 
     def test_rewritten_payload_is_delivered_and_stored(self):

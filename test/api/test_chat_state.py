@@ -41,7 +41,7 @@ class State(srv.Running, unittest.TestCase):
                      "update_cursor": self.bob.ok("/channel/messageupdates", **chat)["next_update_cursor"]}
             plain = self.bob.ok(PAGE, **chat, include=["reactions"])
             self.assertNotIn("state", plain)
-            for parts in PARTS, *([part, "later"] for part in PARTS):
+            for parts in PARTS, *([part] for part in PARTS):
                 self.assertEqual(self.bob.ok(PAGE, **chat, include=["reactions"], include_state=parts),
                                  plain | {"state": {part: alone[part] for part in parts if part in alone}})
         reactions = [message["reactions"] for message in self.bob.ok(PAGE, **ROOM, include=["reactions"])["messages"]]
@@ -62,7 +62,7 @@ class State(srv.Running, unittest.TestCase):
         for user in eve, eve, self.bob:  # the second request of a token runs beside its check
             for parts in PARTS, *([part] for part in PARTS):
                 self.assertEqual(user.refusal(PAGE, **ROOM, include_state=parts), (403, "channel_not_accessible"))
-            self.assertEqual(user.refusal(READ, **ROOM, message_seq=1, include_state=PARTS), (403, "channel_not_accessible"))
+            self.assertEqual(user.refusal(READ, **ROOM, message_seq=1, include_state=["conversation"]), (403, "channel_not_accessible"))
         for parts in PARTS, *([part] for part in PARTS):
             user = client_api.Caller(self.node, "ann")
             user.ok(PAGE, **ROOM, include_state=parts)
@@ -82,7 +82,7 @@ class State(srv.Running, unittest.TestCase):
         self.assertEqual(self.bob.ok(READ, **ROOM, message_seq=1), {"status": 200})
         for seq, left in (2, {"read_seq": 2, "unread": 1, "mention_seq": 3}), (9, {"read_seq": 3, "unread": 0}):
             expected = {"deleted_to_seq": 0, "last_msg_seq": 3, **left}
-            self.assertEqual(self.bob.ok(READ, **ROOM, message_seq=seq, include_state=PARTS),
+            self.assertEqual(self.bob.ok(READ, **ROOM, message_seq=seq, include_state=["conversation"]),
                              {"status": 200, "state": {"conversation": expected}})
             self.assertEqual(self.positions(ROOM), expected)
 
@@ -94,7 +94,7 @@ class State(srv.Running, unittest.TestCase):
             self.addCleanup(device.close)
             enable_hints(device, changes=True, positions=positions)
         for name, seq, told in ("read", 1, "read:1"), ("read", 9, "read:3"), ("setUnread", 0, "conversation_updated"):
-            self.bob.ok(f"/conversations/{name}", **ROOM, message_seq=seq, unread=1)
+            self.bob.ok(f"/conversations/{name}", **ROOM, **({"message_seq": seq} if seq else {"unread": 1}))
             for positions, device in devices.items():
                 hint = device.wait("EVENT", event="conversation_updated")
                 self.assertEqual((hint["id"], json.loads(hint["data"])), (told if positions else "conversation_updated", ROOM))

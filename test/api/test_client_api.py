@@ -8,6 +8,7 @@ import server as srv
 import wkproto
 from access import SEARCH, data_source, text
 from client_api import ROUTES, Caller
+from fields import taken
 from updates import ROOM, User, b64, edit
 
 
@@ -50,7 +51,7 @@ class ClientApi(srv.Running, unittest.TestCase):
         react = {**ROOM, "message_id": self.backend.send("hello"), "emoji": "+1", "on": True}
         requests = [("/channel/messagesync", "{", 400), ("/channel/messagesync", {**ROOM, "login_uid": "bob"}, 403),
                     ("/channel/messagesync", {**ROOM, "channel_id": "other"}, 403), ("/conversation/sync", {"msg_count": 0}, 200),
-                    ("/conversation/list", {"include_profiles": True, "cursor": "bad"}, 400), ("/messages", ROOM, 200),
+                    ("/conversation/list", {"include_profiles": True, "cursor": "bad"}, 400), ("/messages", {**ROOM, "message_seqs": [1]}, 200),
                     ("/conversations/read", {**ROOM, "channel_id": "other", "message_seq": 1}, 403), ("/message/reaction", react, 200)]
         for path, body, status in requests:
             ann.ok("/channel/messagesync", **ROOM)
@@ -111,7 +112,7 @@ class ClientApi(srv.Running, unittest.TestCase):
         self.assertEqual((len(page["messages"]), page["more"]), (200, 1))
         large = [self.backend.send("x" * 900_000) for _ in range(8)]
         for path in "/channel/messagesync", "/channel/messagesyncbatch", "/conversation/sync":
-            ann.ok(path, msg_count=8, items=[ROOM], **ROOM)
+            ann.ok(path, **taken(path, {"msg_count": 8, "items": [ROOM], **ROOM}))
             self.assertTrue(1 << 20 < len(ann.raw) <= 4 << 20, (path, len(ann.raw)))
         self.assertEqual(ann.refusal("/messages", message_ids=[int(m) for m in large], **ROOM), (413, "too_large"))
         ann.ok("/message/update", **edit(large[0], "y" * 900_000), **ROOM)

@@ -35,7 +35,7 @@ class Cluster(srv.Running, unittest.TestCase):
         self.assertEqual(server.call("GET", "/cluster/slots/7/config")[1]["replicas"], [1001])
         self.assertEqual(server.call("GET", "/cluster/slots/7/replicas")[1][0]["role_format"], "leader")
         for path in ("slots?ids=8", "slots?ids=x", "slots/8/config", "slots/-1/replicas"):
-            self.assertEqual(server.call("GET", "/cluster/" + path), (400, {"msg": "slot not found", "status": 400}))
+            self.assertEqual(server.call("GET", "/cluster/" + path), (400, {"msg": "slot not found", "code": "invalid_request", "status": 400}))
 
     def test_status_tells_the_same_on_the_command_line(self):
         server = self.serve({"cluster": {"slotCount": 8}, "managerToken": "secret"}, token="secret")

@@ -6,6 +6,7 @@ import unittest
 
 import server as srv
 import wkproto
+from fields import taken
 from test_datasource import Source
 from updates import RED, ROOM, User, edit, enable_hints
 
@@ -14,7 +15,7 @@ SETTINGS, CLEAR, READ, UNREAD = (f"/conversations/{name}" for name in ("settings
 
 class Reader(User):
     def post(self, path, **body):
-        return super().post(path, **{"uid": self.uid, **body})
+        return super().post(path, **{**taken(path, {"uid": self.uid}), **body})
 
     def shown(self, *names):
         (entry,) = self.ok("/conversation/retry", channels=[self.channel])["conversations"]

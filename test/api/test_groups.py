@@ -146,9 +146,9 @@ class Groups(srv.Running, unittest.TestCase):
         first = self.ann.ok("/group/create", **request)
         self.assertEqual(self.ann.ok("/group/create", **request), first)
         self.assertEqual(self.ann.refusal("/group/create", request_id="1"), (409, "idempotency_conflict"))
-        self.assertNotEqual(self.dan.ok("/group/create", **request, **first)["channel_id"], first["channel_id"])
-        self.ann.ok("/group/add", uids=["bob", "dan"], **first)
-        self.assertEqual(self.ann.refusal("/group/add", uids=["eve"], **first), (429, "budget_exceeded"))
+        self.assertNotEqual(self.dan.ok("/group/create", **request)["channel_id"], first["channel_id"])
+        self.ann.ok("/group/add", uids=["bob", "dan"], **taken("/group/info", first))
+        self.assertEqual(self.ann.refusal("/group/add", uids=["eve"], **taken("/group/info", first)), (429, "budget_exceeded"))
         self.assertGreater(int(self.ann.headers["Retry-After"]), 0)
         self.start()    # the id does not follow from the request
         self.assertNotEqual(self.ann.ok("/group/create", **request), first)
@@ -159,8 +159,9 @@ class Groups(srv.Running, unittest.TestCase):
         for caller in self.cat, self.dan:
             caller.ok("/user/privacy", who_may_write="known")
         User(self.server, "dan", channel_id="ann", channel_type=1).send("hello")
-        self.group = self.ann.ok("/group/create", uids=["bob", "cat", "dan"])
-        self.assertEqual((self.group["skipped"], self.roles()), (["bob", "cat"], {"ann": "owner", "dan": "member"}))
+        created = self.ann.ok("/group/create", uids=["bob", "cat", "dan"])
+        self.group = taken("/group/info", created)
+        self.assertEqual((created["skipped"], self.roles()), (["bob", "cat"], {"ann": "owner", "dan": "member"}))
         self.assertEqual(self.ann.ok("/group/add", uids=["bob", "eve"], **self.group), {"skipped": ["bob"], "skipped_because": ["refused"]})
         self.backend("/channel/info", channel_id="ann", channel_type=1, send_ban=1)
         self.assertEqual(self.ann.refusal("/group/create"), FORBIDDEN)
@@ -176,7 +177,7 @@ class Groups(srv.Running, unittest.TestCase):
             self.assertEqual((status, answer["code"]), (403, "moderation_refused"))
         self.assertEqual([user.ok("/conversation/list")["conversations"] for user in (self.ann, self.bob)], [[], []])
         verdict["allow"] = True
-        g = self.ann.ok("/group/create", name="徒步 <b>", uids=["bob"])
+        g = taken("/group/info", self.ann.ok("/group/create", name="徒步 <b>", uids=["bob"]))
         self.assertEqual(self.bob.ok("/profiles", channels=[g])["channels"][0]["name"], "徒步 <b>")
         self.assertIn("name", self.ann.call("/group/create", {"name": "x" * 101})[1]["msg"])
         for given in "", "Named by the moderator":
@@ -296,7 +297,7 @@ class Groups(srv.Running, unittest.TestCase):
         g = self.create("bob")
         self.backend("/channel/blacklist_add", uids=["cat"])
         for path in "/group/bans", "/group/unban":
-            self.assertEqual(self.ann.refusal(path, uids=["cat"], **g), (404, "not_configured"))
+            self.assertEqual(self.ann.refusal(path, **taken(path, {"uids": ["cat"], **g})), (404, "not_configured"))
         self.assertEqual(self.ann.ok("/group/add", uids=["cat"], **g), {"skipped": ["cat"], "skipped_because": ["banned"]})
 
     def test_without_admins_moderate_only_the_back_end_mutes_in_its_groups(self):

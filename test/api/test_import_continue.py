@@ -27,6 +27,7 @@ import client_api
 import file_store
 import server as srv
 import test_convert
+from fields import taken
 from test_convert import HEADER, NOON, PNG, said, workspace
 
 OPTIONS = {"tokenAuthOn": True, "cluster": {"slotCount": 2}, "storage": {"sync": False}}
@@ -349,7 +350,7 @@ class Conflicts(Staged):
             first = {"message_id": self.page("anna", group)[0]["message_idstr"]} if "login_uid" in body else {}
             if "expected_version" in body:
                 first["expected_content_epoch"] = self.epoch(group)
-            self.ok(path, channel_id=group, channel_type=2, enforce=False, **first, **body)
+            self.ok(path, channel_id=group, channel_type=2, **taken(path, {"enforce": False, **first}), **body)
         read = {"channel_id": "read", "channel_type": 2}
         self.ok("/conversations/settings", uid="ben", **read, pinned=True, extra="mine")
         self.ok("/message/pin", login_uid="anna", **read, message_id=self.page("anna", "read")[1]["message_idstr"], on=True)

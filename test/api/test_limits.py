@@ -13,6 +13,7 @@ import unittest
 
 import server as srv
 import wkproto
+from fields import taken
 from limited import NOT_EXIST, RATE_LIMIT, TEXT, WS_CLOSE, Limited, b64, request
 from test_websocket import UPGRADE, frame
 
@@ -142,7 +143,7 @@ class Limits(Limited, unittest.TestCase):
         self.assertEqual(client.say("g", 2, "x")["reasonCode"], NOT_EXIST)
         self.assertEqual(client.say("bob", 1, "x")["reasonCode"], 1)
         self.assertEqual(server.post("/message/send", dict(body, wait=1)),
-                         (404, {"msg": "channel not found", "status": 404}))
+                         (404, {"msg": "channel not found", "code": "not_found", "status": 404}))
         self.assertEqual(server.post("/message/send", body)[0], 400)
         self.ok(server, "/channel", {"channel_id": "g", "channel_type": 2, "subscribers": ["ann"]})
         self.assertEqual(client.say("g", 2, "x")["reasonCode"], 1)
@@ -167,7 +168,7 @@ class Limits(Limited, unittest.TestCase):
         self.ok(server, "/message/send", {"from_uid": "bob", "channel_id": "g", "channel_type": 2, "payload": b64("c"),
                                           "header": {"sync_once": 1}})
         for path in ("/conversation/sync", "/conversation/channels"):
-            self.assertEqual(self.ok(server, path, {"uid": "ann", "msg_count": 5}), [])
+            self.assertEqual(self.ok(server, path, taken(path, {"uid": "ann", "msg_count": 5})), [])
         self.assertEqual(self.ok(server, "/conversation/list", {"uid": "ann"})["conversations"], [])
         self.ok(server, "/conversations/clearUnread", {"uid": "ann", "channel_id": "g", "channel_type": 2})
         self.assertEqual(len(self.ok(server, "/channel/messagesync", {

@@ -4,6 +4,7 @@ import unittest
 
 import server as srv
 from access import data_source
+from fields import taken
 from manager import ACCOUNTS, Manager
 from updates import RED, User, b64
 
@@ -32,8 +33,8 @@ class Membership(srv.Running, unittest.TestCase):
             for step in range(40):
                 which, how = dice.choice(sorted(lists)), dice.choice(["add", "remove", "set"])
                 uids = dice.sample(users, dice.randint(1, 2))
-                ben.ok(f"/channel/{which}_{how}".replace("subscriber_set", "subscriber_add"), uids=uids,
-                       subscribers=uids, reset=int(how == "set"))
+                path = f"/channel/{which}_{how}".replace("subscriber_set", "subscriber_add")
+                ben.ok(path, **taken(path, {"uids": uids, "subscribers": uids, "reset": int(how == "set")}))
                 lists[which] = {"add": lists[which].union, "remove": lists[which].difference, "set": set}[how](uids)
                 self.assertEqual({uid for uid in users if name in self.unread(uid)},
                                  (lists["subscriber"] | named) - lists["blacklist"], (name, step, which, how, uids))

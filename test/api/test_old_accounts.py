@@ -10,6 +10,7 @@ from typing import Any
 
 import client_api
 import server as srv
+from fields import taken
 from updates import RED, User, b64
 
 CHATS = int(os.environ.get("CHATS", "9000"))
@@ -26,7 +27,7 @@ class OldAccounts(srv.Running, unittest.TestCase):
         self.phone = client_api.Caller(self.node, "support")
 
     def ok(self, path: str, **body: Any) -> Any:
-        status, answer = self.node.post(path, {"uid": "support", **body}, timeout=120)
+        status, answer = self.node.post(path, {**taken(path, {"uid": "support"}), **body}, timeout=120)
         self.assertEqual(status, 200, answer)
         return answer
 

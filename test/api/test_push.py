@@ -8,6 +8,7 @@ import unittest
 import client_api
 import server as srv
 import wkproto
+from fields import taken
 from pushed import Pushed, Stalled, devices, fill_sockets, register, say
 from test_datasource import Source
 from updates import User, edit
@@ -49,8 +50,8 @@ class Push(srv.Running, unittest.TestCase):
 
         old = devices(server, "bob")["d6"]
         register(server, "bob", "d6", **WEB)
-        self.ann.ok("/push/unregister", **old)
-        self.ann.ok("/push/unregister", **devices(server, "bob")["d6"])
+        self.ann.ok("/push/unregister", **taken("/push/unregister", old))
+        self.ann.ok("/push/unregister", **taken("/push/unregister", devices(server, "bob")["d6"]))
         self.assertEqual(list(devices(server, "bob")), ["d8", "d10", "renamed", "d4"])
         for bad, word in [({"token": "x" * 4096}, "4096"), ({"token": ""}, "exactly one"), ({"provider": ""}, "provider"),
                           ({"device_id": " "}, "device_id"), ({**WEB, "endpoint": "http://push.example"}, "https"),

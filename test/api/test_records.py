@@ -35,7 +35,7 @@ class Records(srv.Running, unittest.TestCase):
         self.assertEqual(self.store("get", key="gone")[0], 404)
         page = self.store("scan", cursor=self.store("scan", limit=1)[1]["cursor"])[1]
         self.assertEqual(([record["key"] for record in page["records"]], page["more"]), (["b"], False))
-        self.assertEqual(self.store("put"), (400, {"msg": "key is empty", "status": 400}))
+        self.assertEqual(self.store("put")[1]["field"], "key")
         for path in "/store/get", "/rpc/v1/wkim_store_get":
             self.assertEqual(self.server.call("POST", path, {}, headers={"token": "wrong"})[0], 401)
 

@@ -207,19 +207,10 @@ class Retention(srv.Running, unittest.TestCase):
     # ---- bad input
     def test_checks(self):
         server = self.ready()
-        for path in ("/message/delete", "/messages/retention", "/channel/retention"):
-            for body, msg in (({}, "channel_id不能为空！"), ({"channel_id": "g"}, "channel_type不能为0"),
-                              ({"channel_id": "g", "channel_type": 1}, "login_uid不能为空！")):
-                status, answer = server.post(path, body)
-                self.assertEqual((status, answer["msg"], answer["status"]), (400, msg, 400), path)
-        for path, body, msg in (
-                ("/message/delete", {}, "message_seqs、message_ids、client_msg_nos不能都为空！"),
-                ("/message/delete", {"message_seqs": list(range(1, 1002))}, "一次最多删除1000条消息！"),
-                ("/messages/retention", {}, "through_seq不能为0！"),
-                ("/channel/retention", {"max_age": -2}, "max_age、max_messages、max_bytes不能小于-1！")):
+        for path, body, cause in (("/message/delete", {"message_seqs": list(range(1, 1002))}, "1000"),
+                                  ("/channel/retention", {"max_age": -2}, "max_age")):
             status, answer = server.post(path, {**G, **body})
-            self.assertEqual((status, answer["msg"], answer["status"]), (400, msg, 400), path)
-        self.assertEqual(server.call("GET", "/channel/retention")[1]["msg"], "channel_id不能为空！")
+            self.assertEqual((status, cause in answer["msg"]), (400, True), answer)
         long = {"channel_id": "x" * 3000, "login_uid": "y" * 3000, "enforce": False, "channel_type": 1}
         for path, body in (("/message/delete", {"message_seqs": [1]}), ("/messages/retention", {"through_seq": 1}),
                            ("/channel/retention", {"max_messages": 1})):

@@ -71,7 +71,7 @@ class Moderation(srv.Running, unittest.TestCase):
 
     def test_bad_requests_name_their_cause(self) -> None:
         show = self.start()
-        group = show.mod.ok("/group/create")
+        group = {"channel_id": show.mod.ok("/group/create")["channel_id"], "channel_type": 2}
         cases: list[tuple[str, dict[str, Any], str]] = [
             *(("/group/settings", {"slow_mode": value}, "slow_mode") for value in (-1, 3601, "5")),
             ("/group/settings", {**group, "slow_mode": 5, "who_adds": "all"}, "slow_mode is for rooms"),

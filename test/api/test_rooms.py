@@ -70,7 +70,7 @@ class Rooms(srv.Running, unittest.TestCase):
             ({"open": 1, "channel_id": "stage____cmd"}, "____cmd")]
         for body, cause in bad:
             for path in "/channel", "/channel/info", "/channel/batch":
-                status, answer = self.server.post(path, {**STAGE, **body, "channels": [{**STAGE, **body}]})
+                status, answer = self.server.post(path, {"channels": [STAGE | body]} if path == "/channel/batch" else STAGE | body)
                 self.assertEqual((status, cause in answer["msg"]), (400, True), (path, body, answer))
         self.ok("/channel/batch", channels=[{**STAGE, "open": 0}])
         self.assertEqual(self.settings(), (0, 5))
@@ -84,7 +84,7 @@ class Rooms(srv.Running, unittest.TestCase):
     def test_slow_mode_keeps_omitted_flags(self) -> None:
         self.start()
         self.ok("/channel/info", disband=1, send_ban=1, ban=1)
-        self.ok("/channel/info", slow_mode=4, trace_id="unknown to the server")
+        self.ok("/channel/info", slow_mode=4)
         self.ok("/channel/info", slow_mode=5, ban=0)
         info = self.get("/channel/info")
         self.assertEqual((info["disband"], info["send_ban"], info["ban"], self.settings()), (1, 1, 0, (0, 5)))
@@ -109,15 +109,15 @@ class Rooms(srv.Running, unittest.TestCase):
             self.ok(path, **body)  # creates it again
             self.assertEqual((self.flags(), self.say(self.connect("ann"))), (set(), SENT))
 
-    def test_back_ends_may_have_such_fields_on_other_types(self) -> None:
+    def test_other_types_refuse_the_settings_of_a_room(self) -> None:
         self.start()
-        self.ok("/channel", channel_type=2, open=1, slow_mode=9999)
-        self.assertEqual(self.connect("bob").say("stage", 2, b"hi")["reasonCode"], NOT_OPEN)
+        for name in "open", "slow_mode":
+            self.assertEqual(self.server.post("/channel", {**STAGE, "channel_type": 2, name: 1})[1]["field"], name)
 
     def test_a_room_cannot_hide_its_history(self) -> None:
         def refused(**body: Any) -> None:
             status, answer = self.server.post("/channel", {**STAGE, "ban": 1, **body})
-            self.assertEqual((status, "history: joined" in answer.get("detail", "")), (400, True), answer)
+            self.assertEqual((status, "history: joined" in answer["msg"]), (400, True), answer)
             self.assertEqual(self.get("/channel/info")["ban"], 0)
 
         self.start()
@@ -234,7 +234,7 @@ class Rooms(srv.Running, unittest.TestCase):
         self.assertEqual(self.bob.refusal("/channel/subscribers", "GET", **STAGE), NO_ACCESS)
         for caller in self.bob, self.eve:
             for path in "/channel/read", "/channel/reads":
-                self.assertEqual(caller.refusal(path, **STAGE, message_seq="2"), (422, "channel_too_large"))
+                self.assertEqual(caller.refusal(path, **STAGE, **taken(path, {"message_seq": "2"})), (422, "channel_too_large"))
         for path in "/conversations/read", "/conversations/clearUnread":
             self.bob.ok(path, **STAGE, message_seq=2)
             self.assertEqual(self.bob.ok("/conversation/list")["conversations"], [], path)

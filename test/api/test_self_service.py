@@ -11,6 +11,7 @@ import client_api
 import server as srv
 import wkproto
 from client_api import Caller
+from fields import taken
 from pushed import say
 from test_jwt import sign
 from updates import User
@@ -23,7 +24,6 @@ ACTORS = MEMBERS | {"outsider", "removed"}
 NAMELESS = [{"login_uid": ""}, {"login_uid": None}, {"login_uid": " "}, {"LOGIN_UID": ""}, {"uid": ""}, {"uid": None},
             {"loginUid": "member"}, {"LoginUID": "member"}, {"login-uid": "member"}, {"login_id": "member"}, {"logn_uid": "member"},
             {"login_udi": "member"}, {"login_uids": ["member"]}, {"loginUserId": "member"}]
-OWN_FIELDS = ["login_ip", "log_uuid", "login_time", "login_type", "loginAt", "last_uid", "operator_uid", "login", "l" * 99]
 PROTECTIVE = {"/user/block", "/user/unblock", "/user/privacy", "/message/report", "/group/leave"}
 BY_CODE = {"/group/preview", "/group/join"}     # the code admits, not the membership
 OWNER, NOBODY = {"owner"}, set()
@@ -151,9 +151,10 @@ class Table(srv.Running, unittest.TestCase):
         return {(what, uid): self.ok(path, {"uid": uid})[field] for uid in USERS
                 for what, path, field in (("blocks", "/user/blocked", "uids"), ("privacy", "/user/privacy", "who_may_write"))}
 
-    def body(self, case):
-        return case.body if case.kind == "own" else {**self.group, "channels": [self.group], "message_id": self.message,
-                                                     "code": self.code, **case.body}
+    def body(self, path, case):
+        if case.kind == "own":
+            return case.body
+        return taken(path, {**self.group, "channels": [self.group], "message_id": self.message, "code": self.code}) | case.body
 
     def check(self, path, case, create):
         """Runs one row for all actors.  A row about a group compares the users' lists only at its end."""
@@ -167,7 +168,7 @@ class Table(srv.Running, unittest.TestCase):
                 allowed = me in ADMINS - OWNER and case.body["member"] != "deputy"
             if not create and path == "/group/mutes":
                 allowed = me in ADMINS - OWNER
-            status, answer = self.callers[me].call(path, self.body(case))
+            status, answer = self.callers[me].call(path, self.body(path, case))
             after = state()
             with self.subTest(path=path, body=case.body, me=me, of_client=bool(create)):
                 self.assertEqual(status, 200 if allowed else 403, answer)
@@ -210,7 +211,7 @@ class Table(srv.Running, unittest.TestCase):
 
     def requests(self):
         """What the owner may do, as (path, body, writes)."""
-        rows = [(path, self.body(case), case.writes) for path, cases in CASES.items() for case in cases if case.allowed]
+        rows = [(path, self.body(path, case), case.writes) for path, cases in CASES.items() for case in cases if case.allowed]
         return [*rows, ("/message/revoke", {**self.group, "message_id": self.message}, True),
                 ("/file/upload", {"avatar": True, "size": 1, "content_type": "image/png"}, True)]
 
@@ -246,19 +247,11 @@ class Table(srv.Running, unittest.TestCase):
         self.assertEqual(self.server.post("/profile/set", {"login_uid": None, "uid": "target", "name": "x"})[0], 400)
         self.assertEqual((self.group_state(), self.user_state()), before)
 
-    def test_the_back_ends_own_fields_are_ignored(self):
-        self.start(True)
-        self.owned_group()
-        for name, (path, body) in itertools.product(OWN_FIELDS, (
-                ("/group/settings", {**self.group, "max_members": 50}), ("/group/info", self.group),
-                ("/profile/set", {"uid": "target", "name": "x"}), ("/profiles", {"uids": ["target"]}))):
-            self.ok(path, {**body, name: "outsider"})
-
     def test_without_self_service_no_route_writes(self):
         self.start(False)
         self.make_group(lambda **body: self.ok("/group/create", {"login_uid": "owner", **body}))
         before = self.group_state(), self.user_state()
-        requests = [(path, self.body(case), case.writes) for path, cases in CASES.items() for case in cases if case.allowed]
+        requests = [(path, self.body(path, case), case.writes) for path, cases in CASES.items() for case in cases if case.allowed]
         for path, body, writes in [*requests, ("/file/upload", {"avatar": True, "size": 1, "content_type": "image/png"}, True)]:
             status, answer = self.callers["owner"].call(path, body)
             self.assertEqual((status, answer.get("code")), (404, "not_configured") if writes else (200, None), (path, body))
@@ -272,10 +265,10 @@ class Table(srv.Running, unittest.TestCase):
         say(ann, mention={"all": 1})
         body = {"channels": [ann.channel], "msg_count": 1}
         for route in "list", "retry":
-            self.assertEqual(" ".join(bob.ok(f"/conversation/{route}", **body)["conversations"][0]),
+            self.assertEqual(" ".join(bob.ok(f"/conversation/{route}", **taken(f"/conversation/{route}", body))["conversations"][0]),
                              "channel_id channel_type active_at read_seq deleted_to_seq unread mute_until pinned extra last_message")
         for route in "sync", "syncByChannels":
-            self.assertEqual(" ".join(ann.ok(f"/conversation/{route}", uid="bob", **body)[0]),
+            self.assertEqual(" ".join(ann.ok(f"/conversation/{route}", uid="bob", **taken(f"/conversation/{route}", body))[0]),
                              "channel_id channel_type unread timestamp last_msg_seq last_client_msg_no offset_msg_seq "
                              "readed_to_msg_seq version recents")
         self.assertEqual(bob.ok("/channel/subscribers", "GET", **ann.channel)["subscribers"],

@@ -9,6 +9,7 @@ import client_api
 import server as srv
 import wkproto
 from access import SEARCH
+from fields import taken
 from pushed import Pushed, register
 from receiver import Receiver
 
@@ -25,7 +26,7 @@ def final(text: str) -> dict[str, Any]:
 
 class Streams(srv.Running, unittest.TestCase):
     def ok(self, node: srv.Server, path: str, **body: Any) -> Any:
-        status, answer = node.post(path, {**CLUB, **body})
+        status, answer = node.post(path, {**taken(path, CLUB), **body})
         self.assertEqual(status, 200, (path, answer))
         return answer
 

@@ -8,6 +8,7 @@ import client_api
 import server as srv
 import wkproto
 from client_api import Caller
+from fields import taken
 from pushed import Pushed, register, say
 from receiver import Receiver
 from updates import ROOM, User, b64, edit
@@ -40,11 +41,11 @@ class Case(srv.Running, unittest.TestCase):
     def views(self, uid, **more):
         """The user's conversations by name, from each route that has them."""
         body = {"uid": uid, "login_uid": uid, "msg_count": 1, **more}
-        listed = self.ann.ok("/conversation/list", **body)["conversations"]
+        listed = self.ann.ok("/conversation/list", **taken("/conversation/list", body))["conversations"]
         body["channels"] = [{key: row[key] for key in ROOM} for row in listed] or [ROOM]
         for asker in self.ann, Caller(self.server, uid, flag=0):
             for route in "list", "retry", "sync", "syncByChannels":
-                answer = asker.ok(f"/conversation/{route}", **body)
+                answer = asker.ok(f"/conversation/{route}", **taken(f"/conversation/{route}", body))
                 yield {row["channel_id"]: row for row in (answer if "sync" in route else answer["conversations"])}
 
 
@@ -212,7 +213,7 @@ class Profiles(Case):
     def test_more_conversations_than_one_call_takes(self):
         self.start()
         self.name_all()
-        channels = [{"channel_id": f"u{i}", "channel_type": i % 3} for i in range(5000)]
+        channels = [{"channel_id": f"u{i}", "channel_type": 1 + i % 3} for i in range(5000)]
         rows = self.ann.ok("/conversation/syncByChannels", uid="bob", channels=[*channels, ROOM], include_profiles=True)
         self.assertEqual([row.get("profile", {}).get("name", "") for row in rows], [""] * 5000 + ["Team"])
 

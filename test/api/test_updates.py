@@ -8,6 +8,7 @@ import urllib.request
 
 import server as srv
 import wkproto
+from fields import taken
 from updates import RED, ROOM, User, b64, edit, enable_hints
 
 UPDATE, REVOKE, REACT = "/message/update", "/message/revoke", "/message/reaction"
@@ -39,7 +40,7 @@ class Updates(srv.Running, unittest.TestCase):
             "/conversation/sync": lambda a: a[0]["recents"][0],
             "/conversation/list": lambda a: a["conversations"][0]["last_message"],
         }.items():
-            with self.subTest(path), urllib.request.urlopen(self.server.base + path, json.dumps(body).encode(), 20) as r:
+            with self.subTest(path), urllib.request.urlopen(self.server.base + path, json.dumps(taken(path, body)).encode(), 20) as r:
                 self.assertEqual(r.headers["X-WK-Content-Epoch"], "0")
                 self.assertEqual(r.headers["Access-Control-Expose-Headers"], "X-WK-Content-Epoch")
                 m = pick(json.load(r))
@@ -48,7 +49,7 @@ class Updates(srv.Running, unittest.TestCase):
         self.bob.ok("/conversations/clearUnread", uid="bob")
         self.assertEqual(self.bob.ok("/conversation/sync", uid="bob", msg_count=1, only_unread=1), [])
         self.bob.ok("/conversations/delete", uid="bob")
-        self.assertEqual(self.bob.ok("/conversation/sync", **body), [])
+        self.assertEqual(self.bob.ok("/conversation/sync", **taken("/conversation/sync", body)), [])
 
     def test_retries_and_refusals(self):
         result = self.ann.ok(UPDATE, **edit(self.first, "a", enforce=True))

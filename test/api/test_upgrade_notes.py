@@ -38,7 +38,7 @@ class Check(unittest.TestCase):
         self.assertEqual(self.changed("tokenAuthOn: true"), DOORS - {"tokenAuthOn"} | DIALECT | FOR_ALL)
         self.assertEqual(self.changed("compat: [wukongim2]"), DOORS | FOR_ALL)
         self.assertEqual(self.changed("defaults: 0.6"), {"event.pushPrivate", "retention.on"})
-        self.assertEqual(self.changed("defaults: 0.7\nfiles.dir: files"), {"retention.on"})
+        self.assertEqual(self.changed("defaults: 0.7\nfiles.dir: files"), {"retention.on", "files.deleteAfter"})
 
     def test_it_names_the_keys_that_keep_the_old_results(self):
         self.assertRegex(self.check("", "--strict-config"), "(?s)ok, 0 warnings.*WK_HTTPOPEN=true.*WK_COMPAT=wukongim2")

@@ -193,7 +193,7 @@ class SystemSender(Node):
         clients = [wkproto.JsonClient(self.node.tcp, "ann"), wkproto.JsonClient(self.node.tcp, "bob", device_flag=0)]
         for client, uid in zip(clients, ("ann", "bob"), strict=True):
             self.addCleanup(client.close)
-            self.send("", uid, 1)
+            self.send("____system", uid, 1)
         return [client.next()["params"]["fromUid"] for client in clients]
 
     def test_it_is_empty_in_both_forms(self) -> None:

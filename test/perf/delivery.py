@@ -1,15 +1,17 @@
-"""What it costs to watch for unacknowledged messages.
+"""What it costs to watch for unacknowledged messages, and to validate requests.
 
 `send` and `delivery` count the instructions of one node under callgrind, beside another program.  A send is a direct message
 to a user who is offline, and a delivery is one copy of a group's message with its RECVACK.  Each runs without and with
 msg.offline and msg.push.  The clients send one message at a time, so that both programs have the same rounds.  Background work
-only adds instructions, so the least of several counts is taken.
+only adds instructions, so the least of several counts is taken.  `http-send` and `http-page` count a back-end's direct
+message and a page of 20 messages in the same way.
 
 `silent` is the rate of a group in which a tenth of the members never acknowledge, as a ratio to that of the same group when all
 acknowledge, and when that tenth is offline and so causes the same events.  It is measured once the first messages are overdue.
 """
 
 import argparse
+import base64
 import contextlib
 import os
 import pathlib
@@ -29,7 +31,8 @@ import wkproto  # programs.py has put test/api on the path
 from receiver import Endpoint
 
 INSTRUCTIONS_TARGET, RATE_TARGET = 1.03, 0.9
-GROUP_SIZE, COUNTS = 40, 6
+ROWS = ["send", "delivery", "http-send", "http-page", "silent"]
+GROUP_SIZE, PAGE_SIZE, COUNTS = 40, 20, 6
 OVERDUE_S = 11
 COMMON = {"storage.segmentSize": "8MiB", "cluster.slotCount": "4", "disableEncryption": "true"}
 
@@ -107,6 +110,37 @@ def instructions(program: pathlib.Path, load: str, with_events: bool, messages: 
     return min(counts) / messages / max(1, len(members))
 
 
+def request_instructions(program: pathlib.Path, load: str, requests: int) -> float:
+    """Of one request of a back-end."""
+    chat = {"channel_id": "bob", "channel_type": 1}
+    payload = base64.b64encode(b"x" * 200).decode()
+    counts: list[int] = []
+    with running(program, CountedNode, 1, False, COMMON) as (server, _):
+        api = Api(server.http)
+
+        def send() -> None:
+            api.post("/message/send", {"header": {"red_dot": 1}, "from_uid": "ann", **chat, "client_msg_no": os.urandom(8).hex(),
+                                       "payload": payload})
+
+        def read() -> None:
+            if len(api.post("/channel/messagesync", {"login_uid": "ann", **chat, "limit": PAGE_SIZE})["messages"]) != PAGE_SIZE:
+                raise Failed("the page is not full")
+
+        for _ in range(PAGE_SIZE):
+            send()
+        read()
+        for _ in range(COUNTS):
+            with server.nodes[0].counting(counts):
+                for _ in range(requests):
+                    (send if load == "http-send" else read)()
+    return min(counts) / requests
+
+
+def print_instructions(name: str, old: float, new: float) -> None:
+    print(f"{name:22} {new:12,.0f} instructions, {new / old:.3f} times the baseline's (target: at most {INSTRUCTIONS_TARGET})",
+          flush=True)
+
+
 def group_rate(args: argparse.Namespace, silent: int = 0, offline: int = 0) -> float:
     """Messages per second.  The silent members stay connected, which is the more expensive case."""
     with running(SERVER, Node, args.nodes, True, {"limits.maxUnacked": "1000000"}) as (server, requests):
@@ -132,22 +166,25 @@ def print_rates(args: argparse.Namespace) -> None:
 def main() -> None:
     parser = argparse.ArgumentParser(description=__doc__, formatter_class=argparse.RawDescriptionHelpFormatter)
     parser.add_argument("baseline", type=pathlib.Path, help="the wkim-server of the last release, built with the same options")
-    parser.add_argument("rows", nargs="*", metavar="ROW", help="of send, delivery and silent; all by default")
+    parser.add_argument("rows", nargs="*", metavar="ROW", help=f"of {', '.join(ROWS)}; all by default")
     parser.add_argument("--messages", type=int, default=100, help="of each count")
     parser.add_argument("--members", type=int, default=1000, help="of the group with silent members")
     parser.add_argument("--nodes", type=int, default=1, help="for that group")
     parser.add_argument("--seconds", type=float, default=10, help="of each measurement of its rate")
     parser.add_argument("--rounds", type=int, default=3, help="of those measurements")
     args = parser.parse_args()
-    rows = args.rows or ["send", "delivery", "silent"]
-    if unknown := set(rows) - {"send", "delivery", "silent"}:
+    rows = args.rows or ROWS
+    if unknown := set(rows) - set(ROWS):
         parser.error(f"unknown rows: {', '.join(sorted(unknown))}")
     signal.signal(signal.SIGTERM, signal.default_int_handler)
-    for load in (row for row in rows if row != "silent"):
-        for with_events in False, True:
-            old, new = (instructions(program, load, with_events, args.messages) for program in (args.baseline, SERVER))
-            print(f"{load + ' with events' * with_events:22} {new:12,.0f} instructions, {new / old:.3f} times the baseline's "
-                  f"(target: at most {INSTRUCTIONS_TARGET})", flush=True)
+    programs = args.baseline, SERVER
+    for load in rows:
+        if load.startswith("http-"):
+            print_instructions(load, *(request_instructions(program, load, args.messages) for program in programs))
+        elif load != "silent":
+            for with_events in False, True:
+                print_instructions(load + " with events" * with_events,
+                                   *(instructions(program, load, with_events, args.messages) for program in programs))
     if "silent" in rows:
         print_rates(args)
 

@@ -130,6 +130,6 @@ perf-photos: server web app-packages ## the demo on a chat with 30 photos, in Ch
 	@sh test/network.sh node test/app/bench_photos.mjs
 
 .PHONY: perf-delivery
-perf-delivery: server load $(LAST_RELEASE) ## instructions of a send and a delivery, and a group with silent members (ARGS="silent --nodes 3")
+perf-delivery: server load $(LAST_RELEASE) ## instructions of a send, a delivery and HTTP requests, and a group with silent members (ARGS="silent --nodes 3")
 	$(call install_deps,valgrind)
 	@WKIM_BUILD=$(B) sh test/network.sh python3 test/perf/delivery.py $(LAST_RELEASE) $(ARGS)

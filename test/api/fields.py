@@ -11,5 +11,6 @@ SECTIONS = re.findall(r"^### \w+ (\S+)\n(.*?)^(?:```|Example|Response)", (srv.RO
 
 def taken(path, body, by_client=False):
     """Returns the part of the body that the route takes."""
+    path = path.partition("?")[0]
     names = {name for route, text in SECTIONS if route == path for name in re.findall(r"^\| `(\w+)` \|", text, re.MULTILINE)}
     return {name: value for name, value in body.items() if name in names or (by_client and name in FILLED_IN)}

@@ -5,6 +5,7 @@ import unittest
 
 import server as srv
 from access import ALL, SEARCH, STATES, WITH_ANY_TYPE, Reader, check_table, data_source, seqs, text
+from fields import taken
 from updates import ROOM
 
 OPTIONS = {"search": {"on": True}, "cluster": {"slotCount": 4}, "message": {"revokeWindow": "1h"}}
@@ -55,7 +56,7 @@ class Access(srv.Running, unittest.TestCase):
         ann = Reader(self.start(datasource=data_source(self)[0]), "ann", channel_id="unanswered", channel_type=2)
         ann.ok("/conversations/activate", uid="ann")
         for path in "/channel/messagesync", "/channel/messageupdates", "/channel/reads", "/conversation/sync":
-            self.assertEqual(ann.post(path, uid="ann", msg_count=1, enforce=True)[0], 503, path)
+            self.assertEqual(ann.post(path, enforce=True, **taken(path, {"uid": "ann", "msg_count": 1}))[0], 503, path)
         self.assertEqual(ann.ok("/conversation/list", uid="ann", enforce=True)["unresolved"], [ann.channel])
 
     def test_a_data_source_changes_its_members_without_a_message(self):
@@ -140,7 +141,8 @@ class Access(srv.Running, unittest.TestCase):
         for name, kind in ("ann@bob", 1), ("bob@ann", 1), ("ann@bot", 11), ("room____cmd", 2), ("unknown", 2), ("ann", 10):
             cleo = Reader(self.server, "cleo", channel_id=name, channel_type=kind)
             for path in "/channel/messagesync", "/messages":
-                self.assertEqual(cleo.refusal(path, message_seqs=[1], enforce=True), (403, "channel_not_accessible"))
+                self.assertEqual(cleo.refusal(path, enforce=True, **taken(path, {"message_seqs": [1]})),
+                                 (403, "channel_not_accessible"))
             self.assertFalse(cleo.read("/conversation/syncByChannels", lambda a: a[0].get("recents"),
                                        channels=[cleo.channel]))
         items = [{**ROOM, "login_uid": "ann"}]

@@ -109,7 +109,7 @@ class State(srv.Running, unittest.TestCase):
         self.bob.ok("/channel/blacklist_add", uids=["bob"])
         for path in SETTINGS, CLEAR, READ:
             for user in self.bob, self.eve:
-                self.assertEqual(user.refusal(path, enforce=True, pinned=True, message_seq=1),
+                self.assertEqual(user.refusal(path, enforce=True, **taken(path, {"pinned": True, "message_seq": 1})),
                                  (403, "channel_not_accessible"))
         self.assertEqual(self.eve.sync(), [])
         self.eve.ok("/conversations/setUnread", unread=2)
@@ -124,7 +124,8 @@ class State(srv.Running, unittest.TestCase):
         self.addCleanup(phone.close)
         enable_hints(web)
         for name in "settings", "read", "setUnread", "clearUnread", "clear", "delete":
-            bob.ok(f"/conversations/{name}", pinned=True, message_seq=1, unread=1)
+            path = f"/conversations/{name}"
+            bob.ok(path, **taken(path, {"pinned": True, "message_seq": 1, "unread": 1}))
             self.assertEqual(json.loads(web.wait("EVENT", event="conversation_updated")["data"]), bob.channel)
             self.assertEqual(json.loads(phone.wait("RECV")["payload"]),
                              {"type": 99, "cmd": "conversationUpdated", "param": bob.channel})

@@ -182,7 +182,7 @@ class Groups(srv.Running, unittest.TestCase):
         self.assertIn("name", self.ann.call("/group/create", {"name": "x" * 101})[1]["msg"])
         for given in "", "Named by the moderator":
             verdict["payload"] = base64.b64encode(json.dumps({"content": given}).encode()).decode()
-            g = self.ann.ok("/group/create", uids=["bob"])
+            g = taken("/group/info", self.ann.ok("/group/create", uids=["bob"]))
             self.assertEqual(self.bob.ok("/profiles", channels=[g])["channels"][0]["name"], given)
 
     def test_only_the_back_end_sets_the_link(self):

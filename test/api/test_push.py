@@ -56,7 +56,7 @@ class Push(srv.Running, unittest.TestCase):
         for bad, word in [({"token": "x" * 4096}, "4096"), ({"token": ""}, "exactly one"), ({"provider": ""}, "provider"),
                           ({"device_id": " "}, "device_id"), ({**WEB, "endpoint": "http://push.example"}, "https"),
                           ({**WEB, "auth": ""}, "auth"), ({**WEB, "provider": "webpush"}, '"web"'), ({"uid": ""}, "uid")]:
-            status, answer = server.post("/push/register", {**old, **bad})
+            status, answer = server.post("/push/register", {**taken("/push/register", old), **bad})
             self.assertEqual(status, 400, bad)
             self.assertIn(word, answer["msg"])
 

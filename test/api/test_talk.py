@@ -200,8 +200,9 @@ class Profiles(Case):
         self.ann.ok("/channel/subscriber_remove", subscribers=["bob"])
         for uid in "bob", "eve":
             for route in "list", "retry", "sync", "syncByChannels":
-                self.assertNotIn("Team", str(Caller(self.server, uid).ok(
-                    f"/conversation/{route}", channels=[ROOM], msg_count=1, last_msg_seqs="room:2:1", include_profiles=True)))
+                path = f"/conversation/{route}"
+                body = taken(path, {"channels": [ROOM], "msg_count": 1, "last_msg_seqs": "room:2:1"})
+                self.assertNotIn("Team", str(Caller(self.server, uid).ok(path, include_profiles=True, **body)))
 
     def test_a_new_group_is_first_in_a_sync(self):
         self.start()

@@ -123,6 +123,14 @@ static inline bool im_file_is_stray(const struct im_file *f)
     return !f->key.id.n;
 }
 
+/* Whether a message, a profile or a report holds the file, so that its absence is a loss. */
+static inline bool im_file_is_needed(wkim_slice id, const struct im_file *f)
+{
+    const bool awaits_deletion = f->state == IM_FILE_ENDED || f->state == IM_FILE_ERASED;
+
+    return f->state == IM_FILE_CARRIED || (awaits_deletion && f->holds && !im_is_avatar_id(id));
+}
+
 /* Makes a record unless there is one.  An import also names a message that carries the file.
  * With the state 0, it only adds that message to a record that is there.  With an empty key, it
  * has a stray deleted. */

@@ -60,7 +60,7 @@ bool im_restored_next_carried(uint8_t column, struct wk_cursor *rows, wkim_slice
             continue;
         *id = wk_slice(key.p + 1, key.n - 1);
         *bytes = record.bytes;
-        if (record.state == IM_FILE_CARRIED && im_is_file_id(*id))
+        if (im_is_file_id(*id) && im_file_is_needed(*id, &record))
             return true;
     }
     return false;

@@ -239,6 +239,17 @@ class InFolder(Life):
     def test_a_report_keeps_its_files_until_it_is_dismissed(self) -> None:
         self.check_evidence()
 
+    def test_a_lost_file_that_only_a_report_holds_is_noticed(self) -> None:
+        self.start(deleteAfter="1h")
+        evidence = self.upload()
+        self.report(self.send(evidence))
+        erase(self.server, "ann")
+        (self.dir / "files" / evidence).unlink()
+        self.command("verify")
+        srv.eventually(lambda: self.assertIn(evidence, troubles(self.server).get("attachments_lost", "")))
+        self.dismiss()
+        srv.eventually(lambda: self.assertNotIn("attachments_lost", troubles(self.server)), 90)
+
     def test_an_avatar_ends_with_its_last_profile(self) -> None:
         self.start({"clientApi": {"selfService": True}}, deleteAfter="1h")
         shared, other = (self.upload(avatar=True, channel_id="") for _ in range(2))

@@ -1,5 +1,5 @@
 /* A lifecycle rule or a person can remove an object, and the node never sees a download fail.  So
- * each verification asks the bucket for every file that a message or a profile holds, according to
+ * each verification asks the bucket for every file that is needed (im_file_is_needed), according to
  * the records of the node's replicas.  The bucket checks its own bytes, so none are read.
  *
  * The node does not see uploads either, so a file whose upload has never finished looks lost too.
@@ -54,7 +54,8 @@ static bool bucket_wants(const struct wk_bucket_check *c, const struct file *f)
     struct wk_buf row = WK_BUF_INIT;
     struct im_file record;
     const int rc = im_file_stored(c->node->store, f->slot, wk_str(f->id), &row, &record);
-    const bool wants = rc == WKIM_OK ? record.state == IM_FILE_CARRIED : rc != WKIM_ENOTFOUND;
+    const bool wants =
+        rc == WKIM_OK ? im_file_is_needed(wk_str(f->id), &record) : rc != WKIM_ENOTFOUND;
 
     wk_buf_fini(&row);
     return wants;
@@ -93,7 +94,7 @@ static void bucket_review(struct wk_bucket_check *c, struct wk_file_objects *buc
 
 struct batch {
     struct file files[BATCH];
-    bool is_carried[BATCH];
+    bool is_needed[BATCH];
     size_t n;
 };
 
@@ -105,7 +106,7 @@ static int bucket_take_record(void *user, wkim_slice id, wkim_slice row)
     if (!im_is_file_id(id))
         return 0;
     memcpy(b->files[b->n].id, id.p, id.n);
-    b->is_carried[b->n] = im_file_parse(&record, row) == WKIM_OK && record.state == IM_FILE_CARRIED;
+    b->is_needed[b->n] = im_file_parse(&record, row) == WKIM_OK && im_file_is_needed(id, &record);
     return ++b->n == BATCH;
 }
 
@@ -124,8 +125,8 @@ static int bucket_check_batch(struct wk_bucket_check *c, struct wk_file_objects 
         struct file *f = &b->files[i];
 
         f->slot = c->at.slot;
-        step->outcome.used += b->is_carried[i];
-        rc = b->is_carried[i] ? wk_objects_has(bucket, wk_str(f->id), &step->failure) : 1;
+        step->outcome.used += b->is_needed[i];
+        rc = b->is_needed[i] ? wk_objects_has(bucket, wk_str(f->id), &step->failure) : 1;
         if (rc == 0 && bucket_wants(c, f)) /* It may have been deleted since the scan. */
             bucket_note_loss(c, f);
         if (rc >= 0)

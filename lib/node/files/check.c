@@ -226,9 +226,8 @@ static void check_note_lost(struct wk_file_check *c, const struct wk_listed_file
 
 /* ---- the review of the lists ----------------------------------------------------------------- */
 
-/* Returns whether this node leads the file's slot, and the record is not in one of these states. */
-static bool check_has_left(const struct wk_file_check *c, const struct wk_listed_file *f,
-                           enum im_file_state first, enum im_file_state last)
+/* Returns whether this node leads the file's slot, and the file no longer belongs in its list. */
+static bool check_has_left(const struct wk_file_check *c, const struct wk_listed_file *f)
 {
     const wkim_node *n = c->node;
     struct wk_buf row = WK_BUF_INIT;
@@ -238,9 +237,11 @@ static bool check_has_left(const struct wk_file_check *c, const struct wk_listed
         wk_cluster_leader(n->cluster, f->slot) != n->set.node_id)
         return false;
     const int rc = im_file_stored(n->store, f->slot, wk_str(f->id), &row, &record);
+    const bool may_arrive = f->list == WK_FILES_AWAITED && record.state <= IM_FILE_ENDED;
+    const bool has_left = !may_arrive && !im_file_is_needed(wk_str(f->id), &record);
 
     wk_buf_fini(&row);
-    return rc == WKIM_ENOTFOUND || (rc == WKIM_OK && (record.state < first || record.state > last));
+    return rc == WKIM_ENOTFOUND || (rc == WKIM_OK && has_left);
 }
 
 static bool check_may_have_changed(const struct wk_file_check *c, const struct wk_listed_file *f)
@@ -258,7 +259,7 @@ static bool check_is_still_lost(struct wk_file_check *c, const struct wk_listed_
     uint64_t bytes;
     const bool is_absent = check_size(c, f->id, &bytes) == ENOENT;
 
-    if (f->bytes && check_has_left(c, f, IM_FILE_CARRIED, IM_FILE_CARRIED))
+    if (f->bytes && check_has_left(c, f))
         return false;
     if (is_absent)
         return f->bytes && !wk_listed_has(c->root, WK_FILES_AWAITED, f->id);
@@ -294,7 +295,7 @@ static bool check_review_awaited(void *user, const struct wk_listed_file *f)
     struct wk_file_check *c = user;
     uint64_t bytes;
 
-    if (check_size(c, f->id, &bytes) == 0 || check_has_left(c, f, IM_FILE_UPLOADED, IM_FILE_ENDED))
+    if (check_size(c, f->id, &bytes) == 0 || check_has_left(c, f))
         check_drop(c, f);
     return !check_stops(c);
 }
@@ -354,7 +355,7 @@ static int check_take_record(void *user, wkim_slice id, wkim_slice row)
     struct im_file record;
 
     if (!im_is_file_id(id) || im_file_parse(&record, row) != WKIM_OK ||
-        record.state != IM_FILE_CARRIED)
+        !im_file_is_needed(id, &record))
         return 0;
     struct wk_listed_file *f = &b->files[b->n++];
 

@@ -40,7 +40,8 @@ IM_REQUEST(im_remind_reader, IM_REMIND_READER_FIELDS)
 #define IM_REMINDER_FIELDS(X) \
     X(key, key) X(uid, uid) X(u64, made_ms) X(varint, unread) X(u64s, seqs)
 IM_REQUEST(im_reminder, IM_REMINDER_FIELDS)
-/* It has no effect unless the user's row of IM_TABLE_REMINDED still holds previous_seq. */
+/* It has no effect unless the user's row of IM_TABLE_REMINDED still holds previous_seq.  From
+ * level 10, a reminder that names no message only deletes that row. */
 #define IM_REMIND_PUT_FIELDS(X) X(varint, previous_seq) X(bytes, reminder)
 IM_REQUEST(im_remind_put, IM_REMIND_PUT_FIELDS)
 /* clang-format on */

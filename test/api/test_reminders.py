@@ -165,6 +165,21 @@ class Late(Case):
         self.hook.status = 200
         self.assertEqual(self.reminders(), [("cleo", "ann", 1, ["stays"])])
 
+    def test_a_dropped_reminder_leaves_room_for_the_next(self):
+        self.start("1s")
+        ann, bob = self.group("room", "ann", "bob"), User(self.server, "bob")
+        self.hook.status = 500
+        ann.send("one")
+        srv.wait_for(lambda: self.hook.requests, 60, "the first try")
+        bob.ok("/conversations/settings", uid="bob", mute_until=-1)
+        self.direct("clock", "cleo").send("now")
+        srv.wait_for(lambda: "cleo" in str(self.hook.all("msg.unread", accepted=False)), 60, "a try after the mute")
+        self.hook.status = 200
+        self.assertEqual(self.reminders(), [])
+        bob.ok("/conversations/settings", uid="bob", mute_until=0)
+        ann.send("two")
+        self.assertEqual(self.reminders(), [("bob", "room", 2, ["two", "one"])])
+
     def test_the_id_outlasts_a_change_of_the_messages_and_a_restart(self):
         self.start("30s")
         self.two_reminders()

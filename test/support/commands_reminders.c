@@ -19,7 +19,7 @@ void commands_remind_put(struct commands *c, struct wk_buf *out)
 {
     const uint64_t seq = commands_roll(c, 3);
     const struct im_reminder reminder = {
-        .key = GROUP, .uid = WK_LIT("u0"), .unread = 1, .seqs = { .n = 1, .array = &seq }
+        .key = GROUP, .uid = WK_LIT("u0"), .unread = 1, .seqs = { .n = seq != 0, .array = &seq }
     };
 
     im_remind_put_encode(out, &(struct im_remind_put){ .previous_seq = commands_roll(c, 3) });

@@ -44,7 +44,7 @@ static bool rows_decode_put(struct im_remind_put *put, struct im_reminder *remin
     if (im_remind_put_decode(put, in) != WKIM_OK)
         return false;
     struct wk_cursor at = wk_cursor(put->reminder);
-    return im_reminder_take(reminder, &at) && !wk_cursor_left(&at) && reminder->seqs.n &&
+    return im_reminder_take(reminder, &at) && !wk_cursor_left(&at) &&
            reminder->key.id.n <= WK_ID_BYTES_MAX;
 }
 
@@ -59,15 +59,18 @@ int im_remind_put_apply(struct im_slot *is, struct wk_txn *txn, const struct im_
         return WKIM_EPROTO;
     const wkim_slice key = rows_reminded_key(&k, &reminder.key, reminder.uid);
     int rc = im_row_get(is, IM_TABLE_REMINDED, key, &row);
-    const bool is_first = rc == WKIM_OK && rows_seq_of(&row) == put.previous_seq;
-    if (is_first) {
-        wk_buf_clear(&row);
+    const bool applies = rc == WKIM_OK && rows_seq_of(&row) == put.previous_seq;
+    const bool reminds = applies && reminder.seqs.n;
+
+    wk_buf_clear(&row);
+    if (reminds) {
         wk_buf_u64(&row, wk_cursor_u64(&reminder.seqs.items));
-        rc = im_row_put(is, txn, IM_TABLE_REMINDED, key, &row);
         im_pending_put(is, txn, IM_PENDING_UNREAD, cmd->id, put.reminder);
     }
+    if (applies)
+        rc = im_row_put(is, txn, IM_TABLE_REMINDED, key, &row);
     if (cmd->call)
-        cmd->call->stage = is_first;
+        cmd->call->stage = reminds;
     wk_buf_fini(&row);
     return rc;
 }

@@ -188,15 +188,35 @@ static void channel_read_answer(struct im_slot *is, struct wk_call *c)
 
 /* ---- on the shard ---------------------------------------------------------------------------- */
 
+/* A reminder that is not sent must not count as the user's one for this chat.  It asks about one
+ * user, and its newest message comes first. */
+static void channel_encode_withdrawal(const struct question *q, struct wk_buf *out)
+{
+    struct wk_cursor messages = wk_cursor(q->request.messages), uids = wk_cursor(q->request.uids);
+    const struct im_reminder none = { .key = q->request.key, .uid = wk_cursor_str(&uids) };
+    struct im_told_item newest;
+
+    if (!im_told_item_next(&newest, &messages) || !wk_uid_fits(none.uid))
+        return;
+    im_remind_put_encode(out, &(struct im_remind_put){ .previous_seq = newest.seq });
+    im_reminder_encode(out, &none);
+}
+
 static void channel_end(struct im_slot *is, struct wk_call *c)
 {
     struct question *q = c->mark;
-    (void)is;
+    struct wk_buf withdrawal = WK_BUF_INIT;
+    const bool tells_nobody = c->code == WKIM_OK && !c->out.n && !c->out.oom && !c->number[0];
 
+    if (tells_nobody && q->outlet == IM_OUTLET_REMINDER && im_level(is->im) >= IM_TOLD_LEVEL)
+        channel_encode_withdrawal(q, &withdrawal);
     im_audience_free(q->audience);
     wk_scatter_free(q->users);
     wk_free(q);
-    wk_call_finish(c);
+    if (withdrawal.n || withdrawal.oom)
+        im_propose_next(is, c, IM_REMIND_PUT, &withdrawal);
+    else
+        wk_call_finish(c);
 }
 
 static void channel_read(struct question *q, im_read_fn run, im_read_fn after)

@@ -42,7 +42,8 @@ static const struct {
     [IM_GROUP_NOT_OPEN] = { WKIM_EINVAL, "invalid_request",
                             "channel_type must be 2, or 9 for a room that is open" },
     [IM_GROUP_NOT_INVITED] = { WKIM_EDENIED, "channel_not_accessible",
-                               "the invitation is wrong or has ended, or the user is banned" },
+                               "the invitation is wrong or has ended, or the user was removed "
+                               "or banned" },
     [IM_GROUP_NEEDS_APPROVAL] = { WKIM_EDENIED, "approval_required",
                                   "this invitation needs approval: ask the group's owner" },
     [IM_GROUP_NEEDS_OWNER] = { WKIM_ECONFLICT, "owner_required",

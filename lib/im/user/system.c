@@ -2,29 +2,10 @@
  *
  * The leader of slot 0 tells each change to all nodes that it is linked with, and answers when they
  * have it.  A node with a new link, or one that did not answer, gets the whole list. */
+#include "im/system_uids.h"
 #include "im/user/user.h"
 
 #define LOOK_MS 500 /* for nodes with a new link */
-
-struct im_system_uid {
-    struct wk_map_entry entry;
-    bool removed; /* the data source may say otherwise */
-    uint16_t n;
-    uint8_t uid[];
-};
-
-bool im_is_system(struct im *im, uint32_t shard, wkim_slice uid)
-{
-    const struct im_shard *sh = &im->shards[shard];
-    const struct wk_map_entry *e;
-
-    if (wk_slice_eq(uid, WK_LIT(WKIM_SYSTEM_UID)))
-        return true;
-    e = wk_map_get(&sh->system_uids, uid);
-    if (e)
-        return !WK_CONTAINER(e, struct im_system_uid, entry)->removed;
-    return sh->system_source && im_members_has(sh->system_source, uid);
-}
 
 /* With a data source a removal is remembered while its answer is missing or names the uid. */
 static void system_change_copy(const struct im *im, struct im_shard *sh, bool add, wkim_slice uid)

@@ -226,6 +226,7 @@ class Rules(srv.Running, unittest.TestCase):
         self.refused("channel_id is given twice", query + "&channel_id=b")
         self.refused("login_uid must be percent-encoded", query + "&login_uid=100%")
         self.refused("wait belongs in the body", "/message/send?wait=1", {**GROUP, "payload": "aGk="})
+        self.refused("enforce: this route takes no login_uid", "/channel/subscribers?channel_id=a&channel_type=2&uid=eve&enforce=true")
 
     def test_an_id_has_blanks_at_its_ends_only_if_it_exists(self):
         old = self.serve({**QUICK, "compat": ["wukongim2"]})

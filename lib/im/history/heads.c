@@ -81,7 +81,8 @@ static int heads_read_unread(struct im_slot *is, struct filling *f, const struct
         t.own = after + own.leading;
     h->last = t.last;
     h->floor = t.floor;
-    h->own = t.own;
+    /* wkim_message_own has read everything, and wants the user's last message of any kind. */
+    h->own = t.read == UINT64_MAX ? sent : t.own;
     h->holes = t.gaps = count.gaps + own.count - own.leading;
     s->messages += count.scanned;
     if (rc == WKIM_OK && e->count && im_unread_count(&t))

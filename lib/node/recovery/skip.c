@@ -8,6 +8,7 @@
 #include <sys/param.h>
 
 #include "backup/file.h"
+#include "cluster/stored.h"
 #include "im/im.h"
 #include "im/restored.h"
 #include "node/data.h"
@@ -69,13 +70,14 @@ static int skip_append(const struct skip *k, uint32_t slot, const struct im_rest
     return rc;
 }
 
-/* A slot that is being restored gets its skip from that restore. */
+/* A slot that is being restored gets its skip from that restore.  A log that other members share
+ * takes no entry from here. */
 static int skip_in_slot(struct skip *k, uint32_t slot)
 {
     struct im_restore_state state;
     const int rc = im_restored_get(k->store, slot, &state);
 
-    if (rc != WKIM_OK || state.phase != IM_RESTORE_OPEN)
+    if (rc != WKIM_OK || state.phase != IM_RESTORE_OPEN || !wk_stored_slot_is_alone(k->store, slot))
         return rc;
     im_restore_state_skip(&state, MAX(state.skip, k->earlier) - state.skip + SKIP_SEQ);
     k->highest = MAX(k->highest, state.skip);

@@ -20,6 +20,7 @@ import server as srv
 import wkproto
 from access import SEARCH, text
 from client_api import Caller
+from fields import taken
 from file_store import fetch, put
 from pushed import Pushed, register
 from updates import User, edit, enable_hints, show
@@ -153,9 +154,9 @@ class Person:
 
     def ask(self, path: str, **body: Any) -> tuple[int, str]:
         if self.is_relayed:
-            status, answer = self.server.post(path, {**self.channel, **body, "login_uid": self.uid, "uid": self.uid})
+            status, answer = self.server.post(path, {**taken(path, {**self.channel, "login_uid": self.uid, "uid": self.uid}), **body})
             return status, json.dumps(answer)
-        status = self.caller.call(path, {**self.channel, **body})[0]
+        status = self.caller.call(path, {**taken(path, self.channel), **body})[0]
         return status, self.caller.raw.decode()
 
     def frames(self, pattern: str) -> list[tuple[int, str]]:

@@ -53,7 +53,7 @@ class Backup(three.Running, unittest.TestCase):
         first, second, late = cluster.nodes
         self.addCleanup(wkproto.login(second.tcp, "ben").close)     # on a node that the copy will not have
         for name in ("../x", "/x", "..", "a/b", ""):
-            self.expect(1, "backup.dir", late, "backup", name)
+            self.expect(1, "backup.dir" if name else "name must not be empty", late, "backup", name)
         late.process.send_signal(signal.SIGSTOP)
         try:
             self.fill(first)

@@ -48,7 +48,8 @@ class CutOff(three.Running, unittest.TestCase):
         refusal = "the node is cut off from its cluster; nothing was done"
         for headers, status in ({}, 503), (RETRY, 425):
             for query in "", "?async=1":
-                self.assertEqual(send(node, f"refused{status}{query}", headers, query), (status, {"msg": refusal, "status": status}))
+                self.assertEqual(send(node, f"refused{status}{query}", headers, query),
+                                 (status, {"msg": refusal, "code": "unavailable", "status": status}))
             self.assertEqual(node.call("POST", "/conversation/list", {}, USER | headers, port="client"),
                              (status, {"status": status, "code": "unavailable", "msg": refusal}))
         self.assertEqual(node.call("GET", "/", headers=UPGRADE, port="ws")[0], 503)
@@ -70,7 +71,8 @@ class CutOff(three.Running, unittest.TestCase):
         first, *later = self.plan()
         first.launch()
         srv.wait_for(lambda: accepts(first, "http"), 60, "the API port")
-        self.assertEqual(send(first, "early", RETRY), (425, {"msg": "the node is starting; nothing was done", "status": 425}))
+        self.assertEqual(send(first, "early", RETRY),
+                         (425, {"msg": "the node is starting; nothing was done", "code": "unavailable", "status": 425}))
         for node in later:
             node.launch()
         self.cluster.wait()

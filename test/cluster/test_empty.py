@@ -11,7 +11,7 @@ from test_restore_members import address, get
 from three import srv
 
 OPTIONS = {"cluster": {"slotCount": 2, "joinToken": "ours"}}
-SYNC = {**MESSAGE, "login_uid": "ann", "enforce": False, "limit": 9}
+SYNC = {"channel_id": "bob", "channel_type": 1, "login_uid": "ann", "enforce": False, "limit": 9}
 
 
 def unmount(node: srv.Server) -> None:

@@ -179,6 +179,7 @@ class Failures(Site):
                       "a-replica-is-behind", "replicas-differ"}  # test_standing.py and test_repair.py cause these
         procedures |= {"nodes-refuse-each-other", "recover-without-the-lost-nodes", "a-lost-node-returns"}  # test_refusals.py
         procedures |= {"the-public-address-does-not-answer"}  # test/api/test_public_address.py
+        procedures |= {"the-data-folder", "unfilled-secrets", "unknown-keys"}  # These need no cluster, and test/api has them.
         procedures |= {"nodes-do-not-find-each-other", "clients-get-the-wrong-address", "websocket-fails-behind-a-proxy",
                        "without-a-managertoken", "dialects", "logins-are-refused", "acknowledgements-are-slow", "limit-disk-usage",
                        "an-upgrade-is-stuck", "rollback", "retention-in-a-cluster", "all-nodes-were-restored-from-snapshots",
@@ -244,7 +245,7 @@ class Figures(Site):
         self.addCleanup(client.close)
         client.say("room", 2, "x")
         for path, body, status in (("send", f.MESSAGE, 200), ("send", banned, 400), ("send?async=1", banned, 200), ("send", {}, 400),
-                                   ("sendbatch", {**f.MESSAGE, "subscribers": ["bob", "a@b", "c@d"]}, 200)):
+                                   ("sendbatch", {"from_uid": "ann", "payload": "aGk=", "subscribers": ["bob", "a@b", "c@d"]}, 200)):
             self.assertEqual(node.post(f"/message/{path}", body)[0], status)
         srv.eventually(lambda: self.assertEqual(
             [scrape(node).get("wkim_send_failures_total", source=source) for source in ("client", "api")], [1, 5]))

@@ -190,7 +190,8 @@ class Data(unittest.TestCase):
                 ("GET", "connections", {"cursor": "AAAA"}, 400, "cursor"), ("GET", "users", {"limit": -1}, 400, "limit"),
                 ("GET", "messages", {"message_id": "x"}, 400, "message_id"), ("GET", "user", {}, 400, "uid"),
                 ("GET", "users", {"q": "x" * 5000}, 413, "4096"), ("GET", "channel", group("none"), 404, "channel"),
-                ("GET", "connections", {"node_id": 7}, 404, "node"), ("GET", "channel/members", {"list": "x"}, 400, "list"),
+                ("GET", "connections", {"node_id": 7}, 404, "node"),
+                ("GET", "channel/members", {**group("none"), "list": "x"}, 400, "list"),
                 ("POST", "user/ban", {"uid": "a", "banned": "yes"}, 400, "banned"),
                 ("POST", "user/kick", {"uid": "a", "device_flag": "web"}, 400, "device_flag")):
             answer = self.admin.call(method, path, **fields)

@@ -151,7 +151,7 @@ class Deadline(three.Running, unittest.TestCase):
         self.remove()
         self.await_indexes()
         self.go_to(2 + DEADLINE_DAYS)
-        stays = set(self.named(r"kept .*|reported \w+"))
+        stays = set(self.named(r"kept .*|reported \w+( file)?"))
         for node in nodes:
             def only_those_stay(node: srv.Server = node) -> None:
                 found = traces.find([node.root, self.out / "files"], self.texts)

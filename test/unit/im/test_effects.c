@@ -263,7 +263,13 @@ static void quit_and_new_token(unsigned leader)
 
     wk_buf_str(&b, wk_str("u"));
     wk_buf_u32(&b, UINT32_MAX);
-    ask_about_user(leader, IM_DEVICE_QUIT, &b);
+    wk_buf_u64(&b, n.node[leader].wall_ms);
+    /* It is stored, and its answer waits for the node that is cut off (test_lease.c). */
+    struct wk_call *c = wk_call_new(IM_DEVICE_QUIT, wk_blob_take(&b), NULL, wk_call_free);
+
+    c->slot = slot_of("u");
+    wk_call_send(n.node[leader].cluster, c);
+    nodes_pass(&n, 100);
     tokens_that_kick_nobody(leader);
 }
 

@@ -202,6 +202,12 @@ class Rules(srv.Running, unittest.TestCase):
         [stored] = self.ok("/channel/messagesync", {"login_uid": "ben", "channel_id": "____system", "channel_type": 1})["messages"]
         self.assertEqual((stored["from_uid"], stored["header"]["red_dot"]), ("", 0))
 
+    def test_a_generated_client_may_write_null_for_all_that_is_unset(self):
+        send = {**GROUP, "from_uid": "shop", "payload": "aGk=", "enforce": None, "header": None, "subscribers": None}
+        self.ok("/message/send", {**send, "login_uid": None})
+        self.ok("/channel", {**GROUP, "member_specs": None})
+        self.refused("login_uid must name the acting user", "/message/send", {**send, "login_uid": ""})
+
     def test_a_value_that_would_have_no_effect_is_refused(self):
         self.refused("ban must be the number 0 or 1, not true", "/channel/info", {**GROUP, "ban": True})
         self.refused("ban must be the number 0 or 1, not 2", "/channel/info", {**GROUP, "ban": 2})

@@ -104,13 +104,21 @@ static bool check_is_unenforced(const struct wk_check *c, const json_t *object)
     return wk_text_bool(wk_req_query(c->r, "enforce"), &enforce) && !enforce;
 }
 
+/* A generated client writes null for every field that its caller has not set, enforce included.
+ * There, a null says nothing about what the caller meant. */
+static bool check_writes_all_fields(const json_t *object)
+{
+    return json_is_null(json_object_get(object, "enforce"));
+}
+
 /* A request without a user has the back-end's rights, so one that meant to name a user must do so.
  * WuKongIM's back-ends send an empty login_uid where they have no user. */
 static bool check_actor(const struct wk_check *c, const struct wk_shape *shape,
                         struct wk_given given, const json_t *object)
 {
     const uint32_t actors = shape->login_uid | shape->uid;
-    const uint32_t unclear = given.named & ~given.filled & actors;
+    const uint32_t meant = check_writes_all_fields(object) ? given.present : given.named;
+    const uint32_t unclear = meant & ~given.filled & actors;
 
     if (!unclear || given.filled & shape->login_uid || c->is_theirs ||
         check_is_unenforced(c, object))

@@ -203,6 +203,8 @@ bool wk_check_unknown_field(const struct wk_check *c, const struct wk_shape *sha
 
     if (names_repeats_actor(shape, given, object, name) || names_is_visitors_room(c, name))
         return true;
+    if (their && json_is_null(value)) /* A generated client has not set it. */
+        return true;
     if (their && their->lacking && (c->is_strict || !names_is_unset(value)))
         return wk_check_refuse(c, name, " is not supported: %s", their->lacking);
     if (means_user && shape->login_uid & ~given.filled)

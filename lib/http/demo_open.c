@@ -22,10 +22,14 @@
 
 struct sign_in {
     wkim_slice uid;
+    wkim_slice password; /* The page sends one to every back-end, and this one admits anybody. */
     char token[WK_DEMO_TOKEN_BYTES];
 };
 
-static const struct wk_field sign_in_fields[] = { WK_FIELD(struct sign_in, uid, STR) };
+static const struct wk_field sign_in_fields[] = {
+    WK_FIELD(struct sign_in, uid, STR),
+    WK_FIELD(struct sign_in, password, STR),
+};
 WK_BODY(demo_login, "login", sign_in_fields);
 
 static bool demo_is_open_port(const struct wk_http_listener *l)

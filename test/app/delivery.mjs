@@ -410,9 +410,9 @@ try {
     if (run.bare) await timeouts(check, open);
     if (run.bare) await liveness(check, open);
     await receiving(check, open);
-    await check('a direct message without a sender is delivered, and adds no conversation', async () => {
+    await check('a direct message of the system account is delivered, and adds no conversation', async () => {
       const c = await open('noticed');
-      await server.send('', c.uid, 1, { type: 1, content: 'shipped' }, { header: { red_dot: 1 } });
+      await server.send('____system', c.uid, 1, { type: 1, content: 'shipped' }, { header: { red_dot: 1 } });
       await eventually('the notice', () => c.messages.length);
       await server.send('shop', c.uid, 1, { type: 1, content: 'thanks' }, { header: { red_dot: 1 } });
       await eventually('the shop is listed', () => c.sdk.conversationManager.findConversation(c.channel('shop', 1))?.lastMessage);

@@ -59,7 +59,7 @@ class Names(Case):
 
     def test_log_events(self):
         events = in_sources(PREVIOUS.tree, "*.c", r'_LOG_[A-Z]+,\s+"\w+",\s+"(\w+)"')
-        self.assert_kept(events, in_sources(ROOT, "*.c", r'"(\w+)"'))
+        self.assert_kept(events, set().union(*(in_sources(ROOT, files, r'"(\w+)"') for files in ("*.c", "*.def"))))
 
     def test_slot_operations_keep_their_numbers_and_new_ones_need_a_higher_level(self):
         def operations(tree):

@@ -190,7 +190,7 @@ export async function groupTests(server, tag, version3) {
 
   await check('the system account, and settings', async () => {
     for (const phone of phones) {
-      const notice = await phone.message(await sendBytes(server, '', phone.uid, PERSON, '{}'));
+      const notice = await phone.message(await sendBytes(server, SYSTEM, phone.uid, PERSON, '{}'));
       assert.deepEqual([notice.channelId, notice.fromUid], [isVersion3(phone) ? SYSTEM : '', '']);
       const sender = phone === flutter ? ios : flutter;
       const { result } = await sender.send(phone.uid, PERSON, text('read?'), { setting: { receipt: true } });

@@ -20,7 +20,7 @@ struct wk_req;
 /* Bytes that are counted, first for a request and then for its connection.  Zeroed at first. */
 struct wk_holding {
     size_t bytes;
-    uint16_t owner; /* 0: the back-end or an operator */
+    uint16_t owner;    /* 0: the back-end or an operator */
     bool is_passed_on; /* The bytes count for their owner, but no longer as read memory. */
 };
 

@@ -238,12 +238,9 @@ static void enforced_reads(Node &node)
 static void tokens_and_attachments()
 {
     Options o{.data_dir = "files"};
-    o.config = {{"tokenAuthOn", "true"},
-                {"files.s3.publicUrl", "https://127.0.0.1:1"},
-                {"files.deleteAfter", "0"},
-                {"files.s3.bucket", "chat"},
-                {"files.s3.accessKey", "a"},
-                {"files.s3.secretKey", "s"}};
+    o.config = {{"tokenAuthOn", "true"},     {"files.s3.publicUrl", "https://127.0.0.1:1"},
+                {"files.deleteAfter", "0"},  {"files.s3.bucket", "chat"},
+                {"files.s3.accessKey", "a"}, {"files.s3.secretKey", "s"}};
     Node node = Node::start(o).value();
     Viewer ann(node, "ann");
     node.set_token("ann", "apple").get();

@@ -119,9 +119,8 @@ static uint64_t away_login_ms(const struct review *r, const struct im_login *l)
 static uint64_t away_latest_login_ms(const struct im_walk *w, uint32_t slot)
 {
     const uint64_t stored_ms = w->parcel->record.timestamp_ms;
-    const bool repeated =
-        w->parcel->quiet || w->parcel->repeated || w->logins_unknown ||
-        away_part_is(w, slot, IM_SLOT_HAD);
+    const bool repeated = w->parcel->quiet || w->parcel->repeated || w->logins_unknown ||
+                          away_part_is(w, slot, IM_SLOT_HAD);
 
     return repeated && stored_ms < w->ended_wall_ms ? stored_ms : w->ended_wall_ms;
 }

@@ -254,10 +254,10 @@ void im_window_send(struct im_slot *is, struct im_parcel *p, const struct im_off
  * they get anything newer. */
 void im_window_missed(struct im_slot *is, uint64_t cutoff);
 enum im_deliver_bits {
-    IM_DELIVER_EVENT = 1, /* the bytes are of im_event_push_encode */
-    IM_DELIVER_QUIET = 2, /* nothing is pushed */
-    IM_DELIVER_AWAY = 4,  /* who is away is wanted */
-    IM_DELIVER_LONG = 8,  /* the members come as mirror.h says */
+    IM_DELIVER_EVENT = 1,  /* the bytes are of im_event_push_encode */
+    IM_DELIVER_QUIET = 2,  /* nothing is pushed */
+    IM_DELIVER_AWAY = 4,   /* who is away is wanted */
+    IM_DELIVER_LONG = 8,   /* the members come as mirror.h says */
     IM_DELIVER_REPEAT = 16 /* from level 10: it has the message's age */
 };
 

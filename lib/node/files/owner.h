@@ -25,12 +25,12 @@ struct wk_file_ownership {
     enum wk_claim_state state;
     bool is_bucket;
     enum wk_s3_versions versions; /* The strongest sign in all answers of the bucket. */
-    bool is_decided;   /* The node has read the cluster's record, so may_create is known. */
-    bool may_create;   /* as wk_claim_may_create */
-    bool is_choosing;  /* The operator has chosen this cluster, and `state` is from before. */
-    uint64_t restore;  /* This was im_restored_epoch before that look. */
-    uint64_t wait_s;   /* With WK_CLAIM_WAITS, the lease ends after this time. */
-    uint64_t id;       /* The cluster had this id, which changes whenever it takes a place. */
+    bool is_decided;  /* The node has read the cluster's record, so may_create is known. */
+    bool may_create;  /* as wk_claim_may_create */
+    bool is_choosing; /* The operator has chosen this cluster, and `state` is from before. */
+    uint64_t restore; /* This was im_restored_epoch before that look. */
+    uint64_t wait_s;  /* With WK_CLAIM_WAITS, the lease ends after this time. */
+    uint64_t id;      /* The cluster had this id, which changes whenever it takes a place. */
 };
 struct wk_file_ownership wk_file_ownership(const wkim_node *n);
 void wk_file_owner_note_versions(wkim_node *n, enum wk_s3_versions sign);

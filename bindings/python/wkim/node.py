@@ -659,7 +659,8 @@ class Service(ServiceCalls):
 
     async def token(self) -> str:
         """What callers of the HTTP API send in the header `token`: managerToken, or else the one that the service has generated."""
-        return await self._aside(cast(NativeService, self._running()).token)
+        token: str = await self._aside(cast(NativeService, self._running()).token)
+        return token
 
     async def reload(self) -> None:
         """Reads the file and the certificates again, and applies the keys that can change at run time.

@@ -129,6 +129,7 @@ export class Server {
   // The header with the token that the server has generated, if it has one.
   async credentials() {
     const { folder, options } = this.nodes?.[0] ?? this;
+    if (!folder) return {}; // Somebody else has started it.
     const file = path.resolve(folder, options?.rootDir ?? 'wukongim', 'manager.token');
     return readFile(file, 'utf8').then((token) => ({ token }), () => ({}));
   }

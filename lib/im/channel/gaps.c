@@ -269,32 +269,32 @@ static int gaps_take_message(void *arg, uint64_t seq, wkim_slice record)
     return w->each(w->arg, seq, record);
 }
 
-static int gaps_read_between(struct walk *w, int a, int b)
+static int gaps_read_between(struct walk *w, int a, int b, bool descending)
 {
     return wk_message_scan(wk_slot_store(w->g->is->slot), wk_slot_id(w->g->is->slot), &w->g->key,
                            w->base + (uint64_t)(a < b ? a : b), w->base + (uint64_t)(a < b ? b : a),
-                           w->descending, gaps_take_message, w);
+                           descending, gaps_take_message, w);
 }
 
 /* Reads the wanted messages of the block, with one scan for those that are close together. */
-static int gaps_read_wanted(struct walk *w)
+static int gaps_read_wanted(struct walk *w, bool descending)
 {
-    const int step = w->descending ? -1 : 1;
+    const int step = descending ? -1 : 1;
     int first = -1, last = -1, rc = WKIM_OK;
 
-    for (int i = w->descending ? BLOCK - 1 : 0; rc == WKIM_OK && i >= 0 && i < BLOCK; i += step) {
+    for (int i = descending ? BLOCK - 1 : 0; rc == WKIM_OK && i >= 0 && i < BLOCK; i += step) {
         if (!w->wanted[i / 64])
             i += 63 * step;
         if (!(w->wanted[i / 64] & gaps_bit((uint64_t)i)))
             continue;
         if (first >= 0 && (i - last) * step > SEEK_ROWS) {
-            rc = gaps_read_between(w, first, last);
+            rc = gaps_read_between(w, first, last, descending);
             first = -1;
         }
         first = first < 0 ? i : first;
         last = i;
     }
-    return rc == WKIM_OK && first >= 0 ? gaps_read_between(w, first, last) : rc;
+    return rc == WKIM_OK && first >= 0 ? gaps_read_between(w, first, last, descending) : rc;
 }
 
 /* ---- walks ----------------------------------------------------------------------------------- */
@@ -344,7 +344,7 @@ static int gaps_scan(const struct im_gaps *g, uint64_t from, uint64_t to, bool d
             w.wanted[i] = gaps_range(&w, i) & ~word->deleted & ~(w.expiring ? word->expired : 0);
         }
         if (rc == WKIM_OK)
-            rc = gaps_read_wanted(&w);
+            rc = gaps_read_wanted(&w, descending);
         gaps_close(&w);
         gaps_advance(&w);
     }
@@ -370,6 +370,20 @@ static int gaps_tally_message(void *arg, uint64_t seq, wkim_slice record)
     return t->visible_bytes > VISIBLE_BYTES_MAX;
 }
 
+/* The store steps forward much faster.  The order matters only if the bytes run out in this block,
+ * because those of the newest messages count first. */
+static int gaps_tally_wanted(struct tally *t)
+{
+    const uint64_t bytes = t->visible_bytes, scanned = t->count->scanned;
+    const int rc = gaps_read_wanted(&t->walk, false);
+
+    if (rc <= 0)
+        return rc;
+    t->visible_bytes = bytes;
+    t->count->scanned = scanned;
+    return gaps_read_wanted(&t->walk, true);
+}
+
 /* Messages before holes: one that is deleted in between is then still counted. */
 static int gaps_tally_block(struct tally *t)
 {
@@ -382,7 +396,7 @@ static int gaps_tally_block(struct tally *t)
         w->wanted[i] =
             gaps_range(w, i) & ~(word->deleted | word->expired | word->quiet | word->checked);
     }
-    const int read = w->expiring ? gaps_read_wanted(w) : WKIM_OK;
+    const int read = w->expiring ? gaps_tally_wanted(t) : WKIM_OK;
     for (int i = 0; w->expiring && read == WKIM_OK && i < WORDS; i++)
         w->block.words[i].checked |= w->wanted[i];
     const int rc = read < 0 ? read : gaps_load_holes(w);

@@ -238,7 +238,8 @@ bool wk_check_unknown_parameter(const struct wk_check *c, const char *name)
                                parameter);
     if (field && !wk_decode_member(c->r->root, field))
         return wk_check_refuse(c, name, " belongs in the body of this route, as %s", field);
-    if (!field && strcmp(name, "enforce") == 0 && !wk_req_is_client(c->r))
+    if (!field && strcmp(name, "enforce") == 0 && !wk_req_is_client(c->r) &&
+        !wk_text_equal(wk_req_query(c->r, name), "false"))
         return wk_check_refuse(c, name, ": " NO_RIGHTS, " in its query");
     return true;
 }

@@ -53,6 +53,7 @@ def kind(value):
 
 class Compare:
     def __init__(self, step, added):
+        """`added` names the members that an answer may have beyond the recorded ones. None allows all."""
         self.volatile = [path_of(p) for p in step.get("volatile", [])]
         self.unordered = [path_of(p) for p in step.get("unordered", [])]
         self.added, self.out = added, []
@@ -61,7 +62,7 @@ class Compare:
         if fits(self.volatile, path):
             return "~"
         if isinstance(value, dict):
-            return {k: self.masked(v, path + (k,)) for k, v in sorted(value.items()) if k not in self.added}
+            return {k: self.masked(v, path + (k,)) for k, v in sorted(value.items()) if k not in (self.added or ())}
         if isinstance(value, list):
             return [self.masked(v, path + (i,)) for i, v in enumerate(value)]
         return value
@@ -79,7 +80,7 @@ class Compare:
                     self.diff(want[k], have[k], path + (k,))
                 else:
                     self.note(path + (k,), "missing")
-            for k in set(have) - set(want) - self.added:
+            for k in set(have) - set(want) - self.added if self.added is not None else ():
                 self.note(path + (k,), "unexpected %r" % (have[k],))
         elif isinstance(want, list) and isinstance(have, list):
             if len(want) != len(have):
@@ -163,11 +164,15 @@ class Transcript:
             if not out or time.monotonic() > end:
                 break
             time.sleep(0.1)
+        self.capture(step, value)
+        return out
+
+    def capture(self, step, answer):
         for name, path in (step.get("capture") or {}).items():
+            value = answer
             for part in path_of(path):
                 value = value[part]
             self.values[name] = value
-        return out
 
     def client(self, step):
         step = self.fill(step)

@@ -6,7 +6,7 @@
 #include "base/mem.h"
 #include "members/internal.h"
 
-#define BACKUP "docs/operations/backup.md#restore-a-backup"
+#define BACKUP "docs/operations/restore.md#restore-a-backup"
 
 struct check {
     const struct wk_recovery_view *v;

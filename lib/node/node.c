@@ -190,7 +190,7 @@ static void node_not_converting(void *user, const char *reason)
 
     wk_log(c->log, WK_LOG_WARN, "node", "tables_too_large", "reason=\"%s\" hint=\"%s\"", reason,
            "a table of an earlier release is too large to compact, and cannot be converted in "
-           "place; add disk space, or see docs/operations/upgrade.md#large-tables");
+           "place; add disk space, or see docs/operations/old-data.md#large-tables");
 }
 
 static bool node_conversion_cancelled(void *user)

@@ -226,7 +226,7 @@ class Life(InFolder):
         put(avatar, b"a")
         self.shell("find files -exec touch -d '40 days ago' {} +")
         new, url = self.ann.store(b"new"), self.bob.link(old)
-        job = re.search(r"^find FOLDER .*", (srv.ROOT / "docs/operations/upgrade.md").read_text(), re.M)
+        job = re.search(r"^find FOLDER .*", (srv.ROOT / "docs/operations/old-data.md").read_text(), re.M)
         assert job
         self.shell(job[0].replace("FOLDER", "files"))
         self.assertEqual(stored(self.folder), {file + end for file in (avatar["file_id"], new) for end in ("", ".type")})

@@ -23,7 +23,7 @@ def payload(number, size):
 
 def recipe(tools: str) -> list[str]:
     """The manual's commands that back up and restore with these tools."""
-    row = next(line for line in (three.ROOT / "docs/operations/backup.md").read_text().splitlines() if line.startswith("| " + tools))
+    row = next(line for line in (three.ROOT / "docs/operations/restic.md").read_text().splitlines() if line.startswith("| " + tools))
     return [command.replace("\\|", "|") for command in re.findall("`(.*?)`", row)]
 
 

@@ -150,7 +150,7 @@ class Recover(three.Running, unittest.TestCase):
         kept = [2 * (slot["replicas"] != [1003]) for slot in get(survivor, "/cluster/status")["slots"]]
         lose_disk(lost)
         self.assertNotIn("discard", self.says(survivor, "restore a backup, or run `wkim-server recover 1003 --lossy`"))
-        self.runs(survivor, "recover 1003 --yes", 1, "backup.md#restore-a-backup")
+        self.runs(survivor, "recover 1003 --yes", 1, "restore.md#restore-a-backup")
         self.assertIn("ALL their data is lost", self.follow_advice(survivor))
         srv.eventually(lambda: self.assertEqual(trimming.lengths(survivor), kept), 60)
 

@@ -98,7 +98,7 @@ class Model(Clocks, Copies, Damage):
         self.step("recall_short_lived")
 
     def restore(self) -> None:
-        """As in docs/operations/backup.md."""
+        """As in docs/operations/restore.md."""
         for node in self.nodes:
             node.kill()
             shutil.rmtree(node.root / "data/data")

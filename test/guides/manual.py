@@ -33,6 +33,8 @@ PAGES = [
     "operations/repair",
     "operations/troubleshooting",
     "operations/backup",
+    "operations/restore",
+    "operations/restic",
     "operations/security",
     "features/backend",
     "features/streams",

@@ -23,7 +23,7 @@ BLOCK = re.compile(r"^```.*?^```$", re.M | re.S)
 SOURCES = (".c", ".h", ".def", ".hpp", ".go", ".py", ".ts", ".tsx", ".js", ".mjs", ".java", ".sh", ".mk", ".yaml", ".yml", ".tpl",
            ".conf", ".cfg", ".txt", "README", "Caddyfile", "Dockerfile", "Makefile", "wkim-backup")
 ENGLISH_ONLY = "--english" in sys.argv
-ON_OLDER_SERVERS = {"CHANGELOG.md", "docs/operations/upgrade.md", "docs/internals/feature-levels.md"}
+ON_OLDER_SERVERS = {"CHANGELOG.md", "docs/operations/upgrade.md", "docs/operations/old-data.md", "docs/internals/feature-levels.md"}
 # The wordings that tell of an older server.  A page may set a switch, and explain what a feature level is.
 OLDER_SERVER = re.compile("|".join([
     r"\b(with|without|needs?|unless you set|part of) (the server's )?(`defaults|defaults 0)",

@@ -269,7 +269,7 @@ def restore(site: Installation, book: Book, backup: str, held: list[set[str]], d
 
 @step(3)
 def restore_online(site: Installation, book: Book):
-    """operations/backup.md#restore-a-backup"""
+    """operations/restore.md#restore-a-backup"""
     backup, held = back_up(site, book, site.any())
     book.write()
     restore(site, book, backup, held, disks_lost=site.rng.random() < 0.25)
@@ -286,7 +286,7 @@ def begin_anew(site: Installation, first: Node, *command, codes=(0,)):
 
 @step(1)
 def restore_offline(site: Installation, book: Book):
-    """operations/backup.md#restore-without-a-running-node"""
+    """operations/restore.md#restore-without-a-running-node"""
     backup, book.owed = back_up(site, book, site.any())
     site.stop(*site.nodes)
     for node in site.nodes:

@@ -6,6 +6,12 @@
 
 const char *const wk_severity_names[WK_SEVERITIES] = { "critical", "degraded", "notice" };
 
+static const char *const holds_names[] = { [WK_HOLDS_NONE] = "none",
+                                           [WK_HOLDS_UNAFFECTED] = "unaffected",
+                                           [WK_HOLDS_OTHERS] = "others",
+                                           [WK_HOLDS_ALL] = "all",
+                                           [WK_HOLDS_PENDING] = "pending" };
+
 static const struct kind {
     const char *key;
     enum wk_severity severity;
@@ -17,11 +23,6 @@ static const struct kind {
 #include "node/health/problems.def"
 };
 
-void wk_problem_set_severity(json_t *problem, enum wk_severity severity)
-{
-    json_object_set_new(problem, "severity", json_string(wk_severity_names[severity]));
-}
-
 bool wk_problem_has_severity(const json_t *problem, enum wk_severity severity)
 {
     return strcmp(wk_doc_str(problem, "severity"), wk_severity_names[severity]) == 0;
@@ -30,6 +31,37 @@ bool wk_problem_has_severity(const json_t *problem, enum wk_severity severity)
 bool wk_problem_is(const json_t *problem, const char *key)
 {
     return strcmp(wk_doc_str(problem, "key"), key) == 0;
+}
+
+/* The row with the problem's key and advice.  Another release may word its advice differently, and
+ * then gets the first row with the key.  NULL: there is none. */
+static const struct kind *problem_kind(const json_t *problem)
+{
+    const struct kind *first = NULL;
+
+    for (const struct kind *kind = kinds; kind < kinds + WK_PROBLEM_KINDS; kind++) {
+        if (!wk_problem_is(problem, kind->key))
+            continue;
+        if (strcmp(wk_doc_str(problem, "advice"), kind->advice) == 0)
+            return kind;
+        first = first ? first : kind;
+    }
+    return first;
+}
+
+static enum wk_holds problem_holds_by_row(const json_t *problem)
+{
+    const struct kind *kind = problem_kind(problem);
+
+    if (!kind)
+        return WK_HOLDS_PENDING;
+    return wk_problem_has_severity(problem, WK_SEVERITY_NOTICE) ? WK_HOLDS_NONE : kind->holds;
+}
+
+void wk_problem_set_severity(json_t *problem, enum wk_severity severity)
+{
+    json_object_set_new(problem, "severity", json_string(wk_severity_names[severity]));
+    json_object_set_new(problem, "holds", json_string(holds_names[problem_holds_by_row(problem)]));
 }
 
 static json_t *problem_advice(const char *advice, const json_t *problem)
@@ -44,12 +76,12 @@ static json_t *problem_advice(const char *advice, const json_t *problem)
 
 static json_t *problem_append(json_t *list, const struct kind *kind, json_t *take)
 {
-    wk_problem_set_severity(take, kind ? kind->severity : WK_SEVERITY_NOTICE);
     if (kind)
         json_object_update_new(take, json_pack("{s:o, s:o, s:s}", "advice",
                                                problem_advice(kind->advice, take), "advice_zh",
                                                problem_advice(kind->advice_zh, take), "manual",
                                                kind->manual));
+    wk_problem_set_severity(take, kind ? kind->severity : WK_SEVERITY_NOTICE);
     return json_array_append_new(list, take) == 0 ? take : NULL;
 }
 
@@ -69,25 +101,9 @@ json_t *wk_problem_add(json_t *list, enum wk_problem_kind kind, long long node, 
                   node ? json_integer(node) : NULL, "n", (json_int_t)n));
 }
 
-/* The row with the problem's key and advice.  Another release may word its advice differently, and
- * then gets the first row with the key.  NULL: there is none. */
-static const struct kind *problem_kind(const json_t *problem)
-{
-    const struct kind *first = NULL;
-
-    for (const struct kind *kind = kinds; kind < kinds + WK_PROBLEM_KINDS; kind++) {
-        if (!wk_problem_is(problem, kind->key))
-            continue;
-        if (strcmp(wk_doc_str(problem, "advice"), kind->advice) == 0)
-            return kind;
-        first = first ? first : kind;
-    }
-    return first;
-}
-
 bool wk_problem_is_alike(const json_t *a, const json_t *b)
 {
-    return problem_kind(a) == problem_kind(b);
+    return wk_problem_is(a, wk_doc_str(b, "key")) && wk_problem_holds(a) == wk_problem_holds(b);
 }
 
 json_t *wk_problem_add_wait(json_t *list, const json_t *wait)
@@ -95,13 +111,18 @@ json_t *wk_problem_add_wait(json_t *list, const json_t *wait)
     return problem_append(list, problem_kind(wait), json_deep_copy(wait));
 }
 
+/* The previous release does not say it.  A word of a later one may mean anything. */
 enum wk_holds wk_problem_holds(const json_t *problem)
 {
-    const struct kind *kind = problem_kind(problem);
+    const char *said = json_string_value(json_object_get(problem, "holds"));
 
-    if (!kind)
-        return WK_HOLDS_PENDING;
-    return wk_problem_has_severity(problem, WK_SEVERITY_NOTICE) ? WK_HOLDS_NONE : kind->holds;
+    if (!said)
+        return problem_holds_by_row(problem);
+    for (enum wk_holds holds = WK_HOLDS_NONE; holds <= WK_HOLDS_PENDING; holds++) {
+        if (strcmp(said, holds_names[holds]) == 0)
+            return holds;
+    }
+    return WK_HOLDS_ALL;
 }
 
 json_t *wk_problem_find(const json_t *list, const char *key, long long node)

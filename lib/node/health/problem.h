@@ -1,4 +1,5 @@
-/* Lists of problems, as JSON arrays of {key, severity, text, advice, manual, node, n, since_ms}. */
+/* Lists of problems, as JSON arrays of {key, severity, holds, text, advice, manual, node, n,
+ * since_ms}. */
 #ifndef WK_NODE_HEALTH_PROBLEM_H
 #define WK_NODE_HEALTH_PROBLEM_H
 
@@ -16,16 +17,17 @@ enum wk_problem_kind {
     WK_PROBLEM_KINDS
 };
 
-/* The column `holds` of problems.def. */
+/* The column `holds` of problems.def, and the member `holds` of a problem. */
 enum wk_holds {
     WK_HOLDS_NONE,
     WK_HOLDS_UNAFFECTED,
     WK_HOLDS_OTHERS,
     WK_HOLDS_ALL,
-    WK_HOLDS_PENDING /* the key has no row */
+    WK_HOLDS_PENDING /* It is a pending change, whose key has no row. */
 };
 enum wk_holds wk_problem_holds(const json_t *problem);
-bool wk_problem_is_alike(const json_t *a, const json_t *b); /* they are of one row */
+/* Whether both have one key and hold the same nodes. */
+bool wk_problem_is_alike(const json_t *a, const json_t *b);
 
 /* node 0: the whole cluster.  Returns the problem, borrowed, so that the caller can set `since_ms`,
  * or a `subject` where a node can have several of one kind.  NULL: no memory. */

@@ -3,8 +3,8 @@
  * Scripts and programs restart the next node as soon as the answer is yes, so it must be the same
  * wherever they ask.  The rule is therefore a function of two documents that every server
  * serves: the status, and the verdict with its problems.  A node builds them for
- * itself, and `wkim-server status` fetches them.  What each problem means for a restart is the
- * column `holds` of problems.def; no key is named here.
+ * itself, and `wkim-server status` fetches them.  Each problem says in `holds` what it means for a
+ * restart (problems.def), so the rule also judges problems that it does not know.
  *
  * A "no" always has a reason, and a "yes" has none. */
 #include "node/health/health.h"

@@ -42,6 +42,20 @@ static const struct verdict {
     { STATUS, PROBLEM("slot_copies','advice':'Wait.", "notice", 2), true, "this problem" },
     { STATUS, PROBLEM("node_left", "notice", 1), true, "" },
     { STATUS, PROBLEM("cluster_apart", "critical", 2), false, "this problem" },
+    /* Problems of a later release, which say what they hold */
+    { STATUS, PROBLEM("new','holds':'none", "notice", 2), true, "" },
+    { STATUS, PROBLEM("new','holds':'none", "critical", 2), true, "" },
+    { STATUS, PROBLEM("new','holds':'pending", "notice", 2), true, "this problem" },
+    { STATUS, PROBLEM("new','holds':'others", "degraded", 2), false, "this problem" },
+    { STATUS, PROBLEM("new','holds':'others", "degraded", 1), false, "" },
+    { STATUS, PROBLEM("new','holds':'all", "degraded", 1), false, "this problem" },
+    { STATUS, PROBLEM("new','holds':'a new word", "notice", 1), false, "this problem" },
+    { STATUS, PROBLEM("disk_low','holds':'others", "degraded", 2), false, "this problem" },
+    { STATUS, SHARED("new','holds':'unaffected"), false, "" },
+    { STATUS,
+      "{'groups_needing_node':0,'reasons':[{'key':'new','holds':'unaffected','node':2,"
+      "'text':'this problem'},{'key':'newer','holds':'unaffected','node':1}]}",
+      false, "this problem" },
     { STATUS, "{'reasons':[]}", true, "the server does not say which slots need it" },
 };
 
@@ -126,6 +140,28 @@ static void no_row_holds_more_nodes_than_the_first_with_its_key(void **state)
     }
 }
 
+static void expect_holds(const json_t *problem, const char *word)
+{
+    assert_string_equal(json_string_value(json_object_get(problem, "holds")), word);
+}
+
+static void each_problem_says_what_it_holds(void **state)
+{
+    json_t *list = json_array(), *wait = json_pack("{s:s}", "key", "slot_copies");
+    (void)state;
+
+    expect_holds(wk_problem_add(list, WK_PROBLEM_DISK_FULL, 1, 0, "full"), "unaffected");
+    expect_holds(wk_problem_add(list, WK_PROBLEM_JOB_DELAYED, 1, 0, "late"), "none");
+    expect_holds(wk_problem_add_wait(list, wait), "pending");
+    json_t *slow = wk_problem_add(list, WK_PROBLEM_DISK_SLOW, 1, 0, "slow");
+
+    expect_holds(slow, "others");
+    wk_problem_set_severity(slow, WK_SEVERITY_NOTICE);
+    expect_holds(slow, "none");
+    json_decref(wait);
+    json_decref(list);
+}
+
 /* Owned. */
 static json_t *take_json(int started, wkim_queue *q)
 {
@@ -170,6 +206,7 @@ int main(void)
         cmocka_unit_test(the_rule_judges_the_documents),
         cmocka_unit_test(what_is_no_status_gets_no_answer),
         cmocka_unit_test(no_row_holds_more_nodes_than_the_first_with_its_key),
+        cmocka_unit_test(each_problem_says_what_it_holds),
         cmocka_unit_test(a_single_node_is_needed_and_verifies_its_files),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);

@@ -359,8 +359,11 @@ int wk_log_file_open(struct wk_log_file **out, const wkim_config *cfg, int no_st
         struct output *o = &l->out[i];
 
         o->runs = pthread_create(&o->writer, NULL, file_writer_main, o) == 0;
-        if (!o->runs)
-            return file_fail(l, err, WKIM_ENOMEM, l->dir);
+        if (!o->runs) {
+            *err = (wkim_error){.code = WKIM_EBUSY, .text = "cannot start enough threads"};
+            log_free(l);
+            return WKIM_EBUSY;
+        }
     }
     *out = l;
     return WKIM_OK;

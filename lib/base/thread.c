@@ -1,12 +1,15 @@
 #include "base/thread.h"
 #include <errno.h>
 #include <locale.h>
+#include "base/error.h"
 #include "base/mem.h"
 
 struct thread_entry {
     void *(*run)(void *);
     void *user;
 };
+
+static _Thread_local bool thread_was_refused;
 
 sigset_t wk_signals_block(void)
 {
@@ -32,6 +35,7 @@ int wk_thread_create(pthread_t *out, const pthread_attr_t *attr, void *(*run)(vo
     const int rc = pthread_create(out, attr, run, user);
 
     wk_signals_restore(&before);
+    thread_was_refused |= rc == EAGAIN;
     return rc;
 }
 
@@ -64,4 +68,38 @@ int wk_thread_start_with(pthread_t *out, const pthread_attr_t *attr, void *(*run
     if (rc != 0)
         wk_free(arg);
     return rc;
+}
+
+static void *thread_wait(void *gate)
+{
+    pthread_mutex_lock(gate);
+    pthread_mutex_unlock(gate);
+    return NULL;
+}
+
+bool wk_threads_are_available(unsigned n)
+{
+    pthread_mutex_t gate = PTHREAD_MUTEX_INITIALIZER;
+    pthread_t threads[WK_THREADS_PROBED_MAX];
+    unsigned started = 0;
+
+    WK_ASSERT(n <= WK_THREADS_PROBED_MAX);
+    pthread_mutex_lock(&gate);
+    while (started < n && wk_thread_create(&threads[started], NULL, thread_wait, &gate) == 0)
+        started++;
+    pthread_mutex_unlock(&gate);
+    for (unsigned i = 0; i < started; i++)
+        pthread_join(threads[i], NULL);
+    return started == n;
+}
+
+int wk_threads_explain(int rc)
+{
+    const bool is_cause = rc < 0 && thread_was_refused;
+
+    thread_was_refused = false;
+    if (!is_cause)
+        return rc;
+    return wk_refuse(WKIM_EBUSY, "cannot start enough threads: raise the limit on processes "
+                                 "(--pids-limit, TasksMax or ulimit -u) to 256 or more");
 }

@@ -17,6 +17,7 @@
 #include "base/folder.h"
 #include "base/cores.h"
 #include "base/limits.h"
+#include "base/thread.h"
 #include "crypto/login.h"
 #include "config/changes.h"
 #include "config/compat.h"
@@ -753,7 +754,7 @@ int wk_node_start_watched(wkim_node *n, const struct wk_start_watch *watch)
         rc = wk_file_check_start(n, err);
     if (rc == WKIM_OK)
         wk_file_owner_start(n);
-    return (int)wk_error_end(rc);
+    return (int)wk_error_end(wk_threads_explain(rc));
 }
 
 int wk_node_start_for_import(struct wkim_node *n, wkim_error *err)

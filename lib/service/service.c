@@ -11,6 +11,7 @@
 #include "base/folder.h"
 #include "base/mem.h"
 #include "base/sized.h"
+#include "base/thread.h"
 #include "config/config.h"
 #include "config/data_folder.h"
 #include "fulltext/fulltext.h"
@@ -375,6 +376,7 @@ int wkim_service_start(wkim_service *s, int timeout_ms)
     }
     if (rc == WKIM_OK)
         return WKIM_OK;
+    rc = wk_threads_explain(rc);
     (void)wk_fail(&s->ended, rc, "%s", wkim_last_error()->text);
     (void)service_close(s, STOP_MS);
     return wk_refuse(rc, "%s", s->ended.text);

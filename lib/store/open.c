@@ -6,6 +6,10 @@
 #include "store/row_cache.h"
 #include "store/write_queue.h"
 
+/* RocksDB aborts if it cannot start a thread.  It opens its tables with 15 of them, and the rest
+ * are for its flushes and for us. */
+#define OPENING_THREADS 20
+
 struct opening {
     struct wk_store *store;
     const struct wk_store_options *opt;
@@ -30,6 +34,8 @@ static int open_folder(struct wk_store *s, const char *dir, const struct wk_stor
 
     if (!(opt && opt->never_flushed) && wk_fork_check(err) != WKIM_OK)
         return WKIM_EUNSUPPORTED;
+    if (!wk_threads_are_available(OPENING_THREADS + (opt ? (unsigned)opt->background_threads : 0)))
+        return wk_fail(err, WKIM_EAGAIN, "store %s: cannot start enough threads", dir);
     s->dir = wk_strdup_n(dir, strlen(dir));
     if (!s->dir)
         return wk_fail(err, WKIM_ENOMEM, "store %s: out of memory", dir);

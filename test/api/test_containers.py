@@ -8,6 +8,7 @@ import tempfile
 import unittest
 
 import server as srv
+import test_input_bound
 
 CONTAINER = "unshare", "--pid", "--fork", "--kill-child", "--mount-proc"
 
@@ -37,6 +38,25 @@ class Containers(unittest.TestCase):
         self.assertTrue(server.ready())
         self.assertEqual(run(*command, "stop")[0], 0)  # the host knows the server under another pid
         self.assertEqual(server.process.wait(60), 0)
+
+    def test_a_low_limit_on_processes_is_named(self):
+        group = test_input_bound.new_cgroup("pids")[0]
+        group.mkdir()
+        self.addCleanup(group.rmdir)
+        enter = ["sh", "-c", 'echo $$ > "$0/cgroup.procs" && exec "$@"', str(group)]
+        server = srv.Server({"cluster": {"slotCount": 4}, "search": {"on": True}}, prefix=enter)
+        self.addCleanup(server.close)
+        server.start().stop()   # RocksDB needs more threads to open existing data.
+        for limit in range(8, 64):
+            (group / "pids.max").write_text(str(limit))
+            (server.root / "out.log").write_text("")
+            server.launch()
+            srv.wait_for(lambda: not server.alive() or server.ready())
+            if server.alive():
+                break
+            self.assertEqual(server.process.returncode, 1, server.tail())
+            self.assertIn("--pids-limit", server.tail())
+        self.assertTrue(limit > 8 and server.ready())
 
     def test_advice_on_old_data_stays_in_its_volume(self):
         root = pathlib.Path(self.enterContext(tempfile.TemporaryDirectory(prefix="wkim-api-"))) / "im"

@@ -23,12 +23,12 @@ OVERLOADED = 'wkim_rate_limited_total{.*scope="overload"}'
 SHARDS = MEMORY_MIB // 128  # what the node takes on a host with many cores
 
 
-def new_cgroup():
+def new_cgroup(controller="memory"):
     """Returns a new cgroup below this process's own, and the name of its memory limit."""
     for line in pathlib.Path("/proc/self/cgroup").read_text().splitlines():
         _, controllers, path = line.split(":", 2)
-        if "memory" in controllers.split(","):
-            return pathlib.Path(f"/sys/fs/cgroup/memory{path}/wkim-test-{os.getpid()}"), "memory.limit_in_bytes"
+        if controller in controllers.split(","):
+            return pathlib.Path(f"/sys/fs/cgroup/{controller}{path}/wkim-test-{os.getpid()}"), "memory.limit_in_bytes"
     return pathlib.Path(f"/sys/fs/cgroup/wkim-test-{os.getpid()}"), "memory.max"
 
 

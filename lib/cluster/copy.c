@@ -6,6 +6,7 @@
 #include "base/disk.h"
 #include "base/hash.h"
 #include "cluster/aside.h"
+#include "cluster/stored.h"
 #include "store/backend.h"
 #include "store/key.h"
 #include "store/part.h"
@@ -262,18 +263,6 @@ static int copy_take(struct wk_seed *x)
     return rc;
 }
 
-/* The members are those of the new state, whose rows name them. */
-static int copy_members(const struct wk_seed *x, struct wk_raft_conf *out)
-{
-    struct wk_buf b = WK_BUF_INIT;
-    int rc = wk_value_get(x->slot->cluster->opt.store, x->slot->id, WK_LIT(WK_CONF_ROW), &b);
-
-    if (rc == WKIM_OK)
-        rc = wk_raft_conf_decode(out, wk_buf_slice(&b));
-    wk_buf_fini(&b);
-    return rc;
-}
-
 /* Entries that will never be applied would hold all later segments, and with them the space for the
  * next try.  So the log moves up to the offer, for which the core votes already. */
 static int copy_give_up(struct wk_seed *x)
@@ -325,7 +314,7 @@ static int copy_finish(struct wk_seed *x)
         rc = wk_txn_commit(x->txn, NULL);
     } else if (x->at.index < x->req.index || x->at.term < x->req.term) {
         rc = WKIM_EPROTO;
-    } else if ((rc = copy_members(x, &conf)) == WKIM_OK &&
+    } else if ((rc = wk_stored_members(x->slot->cluster->opt.store, x->slot->id, &conf)) == 0 &&
                (rc = copy_inherit_mark(x)) == WKIM_OK) {
         x->req.index = x->at.index;
         x->req.term = x->at.term;

@@ -5,6 +5,7 @@
 #include "base/mem.h"
 #include "cluster/cluster.h"
 #include "cluster/rank.h"
+#include "cluster/stored.h"
 #include "raft/survivor.h"
 
 #define RECOVERY_ENTRIES 64 /* at the end of the log, in which those of a recovery are looked for */
@@ -168,13 +169,10 @@ static bool open_was_left_alone(const struct wk_slot *s)
 static int open_conf(struct wk_slot *s, bool exists)
 {
     const struct wk_raft_conf alone = { .voters = { s->member }, .n_voters = 1 };
-    struct wk_buf b = WK_BUF_INIT;
-    int rc = wk_value_get(s->cluster->opt.store, s->id, WK_LIT(WK_CONF_ROW), &b);
+    int rc = wk_stored_members(s->cluster->opt.store, s->id, &s->conf);
 
     s->conf_changes = s->conf_unstored = false;
-    if (rc == WKIM_OK) {
-        rc = wk_raft_conf_decode(&s->conf, wk_buf_slice(&b)) == WKIM_OK ? WKIM_OK : WKIM_ECORRUPT;
-    } else if (rc == WKIM_ENOTFOUND) {
+    if (rc == WKIM_ENOTFOUND) {
         rc = WKIM_OK;
         s->conf_unstored = !exists && s->cluster->wire;
         s->conf = exists ? alone : s->first;
@@ -185,7 +183,6 @@ static int open_conf(struct wk_slot *s, bool exists)
         s->conf = s->first;
         s->conf_unstored = true;
     }
-    wk_buf_fini(&b);
     return rc;
 }
 

@@ -189,6 +189,8 @@ static int backup_job_open(void *user, const wkim_backup_options *how, const cha
     j->w.stream = backup_number(j->opened, "stream_id");
     j->chunk.seconds = dedup ? 0 : READ_S; /* A read may have to wait for a pass over all data. */
     *files_dir = folder && *folder ? folder : NULL;
+    if (json_is_true(json_object_get(j->opened, "bucket")))
+        *files_dir = "";
     return rc == WKIM_OK && backup_watch_start(&j->w) ? WKIM_OK : WKIM_EIO;
 }
 

@@ -22,7 +22,8 @@ typedef struct wkim_backup_job {
     int32_t no_files; /* not 0: the attachments are left out */
     uint64_t reserve; /* as for wkim_backup_check_space */
     /* Opens the stream, and keeps its lease until `close`.  *files_dir gets the node's folder of
-     * attachments, which must stay valid until the job ends, or NULL if there is none. */
+     * attachments, which must stay valid until the job ends.  It gets an empty text for a bucket.
+     * With NULL, the node has neither, so older backups have the last copies of its files. */
     int (*open)(void *user, const wkim_backup_options *options, const char **files_dir);
     /* Sets *bytes to the stream's next bytes, which must stay valid until the next callback. */
     int (*read)(void *user, uint64_t offset, wkim_slice *bytes);

@@ -147,7 +147,7 @@ int wk_restore_files_compare(struct wk_restore_files *f, uint8_t column, wkim_sl
     int rc = WKIM_OK;
 
     files_note_place(f, column, rows);
-    while (rc == WKIM_OK && f->compares && im_restored_next_carried(column, &c, &id, &bytes))
+    while (rc == WKIM_OK && f->compares && im_restored_next_needed(column, &c, &id, &bytes))
         rc = files_compare_one(f, id, bytes, err);
     return rc;
 }

@@ -47,8 +47,8 @@ int im_restored_find(uint8_t column, wkim_slice rows, struct im_restore_state *o
     return 0;
 }
 
-bool im_restored_next_carried(uint8_t column, struct wk_cursor *rows, wkim_slice *id,
-                              uint64_t *bytes)
+bool im_restored_next_needed(uint8_t column, struct wk_cursor *rows, wkim_slice *id,
+                             uint64_t *bytes)
 {
     while (column == WK_COLUMN_QUEUES && wk_cursor_left(rows) && !rows->bad) {
         const wkim_slice key = wk_cursor_str(rows);

@@ -75,9 +75,9 @@ void im_restored_put(struct wk_txn *txn, uint32_t slot, const struct im_restore_
 bool im_restore_keeps(wkim_slice key);
 /* 1 if the rows of a wk_part have the state, 0, or WKIM_ECORRUPT. */
 int im_restored_find(uint8_t column, wkim_slice rows, struct im_restore_state *out);
-/* Finds the next file that messages carry in such rows, and returns false at their end. */
-bool im_restored_next_carried(uint8_t column, struct wk_cursor *rows, wkim_slice *id,
-                              uint64_t *bytes);
+/* Finds the next file in such rows that im_file_is_needed, and returns false at their end. */
+bool im_restored_next_needed(uint8_t column, struct wk_cursor *rows, wkim_slice *id,
+                             uint64_t *bytes);
 
 /* What this node knows of the whole cluster.  States may be noted in any order. */
 void im_restore_note(struct im *im, uint32_t slot, const struct im_restore_state *s);

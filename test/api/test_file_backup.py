@@ -426,6 +426,40 @@ class Damage(WithBackups):
         self.assertEqual(self.server.post("/file/delete", {"file_id": unsaved})[0], 200)
         self.assert_lost(0)
 
+    def test_without_folder_or_bucket_the_last_copies_stay_until_the_files_are_back_or_deleted(self) -> None:
+        self.start()
+        restored, deleted, _ = self.send(b"restored"), self.send(b"deleted"), self.ann.store(b"unsent")
+        last_copy = self.night().parent
+        self.lose_everything()
+        self.server.options["files"]["dir"] = ""
+        self.server.write_config()
+        self.server.start()
+        self.run_tool(f"wkim-server restore {last_copy} --online --no-files")
+        self.assert_lost(2)
+        self.assertIn("neither files.dir nor a bucket", self.verdict())
+        for _ in range(2):
+            self.assertIn(f"kept {last_copy}, which has 2 attachments", self.run_tool("wkim-backup backups 1"))
+        self.assertEqual(self.backups()[:-1], [last_copy])
+        self.server.stop()
+        self.server.start()
+        self.assert_lost(2)
+        self.assertEqual(self.server.post("/file/delete", {"file_id": deleted})[0], 200)
+        self.assert_lost(1)
+        self.assertEqual(list(troubles(self.server)), ["attachments_lost"])
+        self.assertIn("which has 1 attachments", self.run_tool("wkim-backup backups 1"))
+
+        self.server.stop()
+        self.server.options["files"]["dir"] = str(self.folder)
+        self.server.write_config()
+        (self.folder / "meta").mkdir(parents=True)
+        self.server.start()
+        self.run_tool("wkim-server restore backups --lost-files")
+        self.assert_serves(restored, b"restored")
+        self.assertFalse((self.folder / deleted).exists())
+        self.assertEqual(self.backups()[:-1], [last_copy])
+        self.night(1)
+        self.assertNotIn(last_copy, self.backups())
+
     def test_an_upload_that_never_finished_is_no_loss(self) -> None:
         self.start()
         never, late = self.ann.ask(4), self.ann.ask(4)

@@ -96,7 +96,7 @@ static int job_note_rows(struct run *r)
         r->restored = state.backup;
     r->messages += wk_backup_count_messages(column, rows);
     c = wk_cursor(rows);
-    while (r->carried && im_restored_next_carried(column, &c, &id, &file.bytes)) {
+    while (r->carried && im_restored_next_needed(column, &c, &id, &file.bytes)) {
         memcpy(file.id, id.p, IM_FILE_ID_BYTES);
         if (fwrite(&file, sizeof(file), 1, r->carried) != 1)
             return wk_backup_errno(r->err, r->archive->scratch);
@@ -153,6 +153,16 @@ static int job_keep_predecessors(struct run *r)
     return WKIM_OK;
 }
 
+/* Returns 1, 0 or an error.  An upload that has never arrived is no loss. */
+static int job_has_saved(struct wk_archive *a, const struct carried *file)
+{
+    if (!*a->files)
+        return 0;
+    const int has = wk_archive_has_file(a, a->files, file->id, file->bytes);
+
+    return has ? has : wk_listed_has(a->files, WK_FILES_AWAITED, file->id);
+}
+
 static int job_keep_last_copies(struct run *r)
 {
     json_t *lost = json_object();
@@ -162,10 +172,8 @@ static int job_keep_last_copies(struct run *r)
     if (fseek(r->carried, 0, SEEK_SET) != 0)
         rc = wk_backup_errno(r->err, r->archive->scratch);
     while (rc == WKIM_OK && fread(&file, sizeof(file), 1, r->carried) == 1) {
-        int has = wk_archive_has_file(r->archive, r->archive->files, file.id, file.bytes);
+        const int has = job_has_saved(r->archive, &file);
 
-        if (!has) /* An upload that has never arrived is no loss. */
-            has = wk_listed_has(r->archive->files, WK_FILES_AWAITED, file.id);
         if (has < 0)
             rc = has;
         else if (!has && json_object_set_new(lost, file.id, json_integer((json_int_t)file.bytes)))
@@ -225,14 +233,16 @@ static void job_say_counts(const struct run *r, const wkim_backup_files *files)
                        files->damaged);
 }
 
-static int job_store(struct run *r, const char *files_dir)
+/* `place` is what the callback `open` has said.  Only a bucket's files are no backup's concern. */
+static int job_store(struct run *r, bool wants_files, const char *place)
 {
     struct wk_archive *a = r->archive;
+    const char *files_dir = wants_files && place && *place ? place : NULL;
     const bool has_older = a->calls->lock;
     wkim_backup_files files = WKIM_INIT(wkim_backup_files);
     int rc = has_older ? a->calls->list(a) : WKIM_OK;
 
-    if (rc == WKIM_OK && has_older && files_dir)
+    if (rc == WKIM_OK && has_older && wants_files && (files_dir || !place))
         rc = job_make_list(r);
     if (rc == WKIM_OK)
         rc = job_save_messages(r, files_dir != NULL);
@@ -267,7 +277,7 @@ static int job_run(struct run *r)
     if (opened != WKIM_OK)
         return rc != WKIM_OK ? rc : wk_fail(r->err, opened, "the node has not begun a backup");
     if (rc == WKIM_OK)
-        rc = job_store(r, how.files ? files_dir : NULL);
+        rc = job_store(r, how.files, files_dir);
     if (rc != WKIM_OK && r->err->code != rc)
         (void)wk_fail(r->err, rc, "%s", wkim_strerror(rc));
     const int closed = job->close(job->user, rc == WKIM_OK ? NULL : r->err->text,

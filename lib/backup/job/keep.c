@@ -1,7 +1,7 @@
 /* Which backups must stay.  Age alone is no reason to delete one, because a newer backup replaces
- * an older one only if it still has that one's data.  Two things break this: a cluster can lose an
- * attachment, and it can lose everything and start empty.  The newest backup that still has what
- * was lost then gets a pin, and nothing with a pin is pruned. */
+ * an older one only if it still has that one's data.  Two things break this: a cluster can lose
+ * attachments, or the setting of their folder, and it can lose everything and start empty.  The
+ * newest backup that still has what was lost then gets a pin, and nothing with a pin is pruned. */
 #include "backup/job/archive.h"
 #include "base/mem.h"
 

@@ -6,6 +6,7 @@
 #include "http/route.h"
 #include "node/backup/backup_gather.h"
 #include "node/files/dir.h"
+#include "node/files/store.h"
 
 #include <wkim/backup.h>
 
@@ -70,8 +71,9 @@ void wk_api_backup_open(struct wk_req *r)
         wk_answer_coded(r, 409, "backup_running", wkim_last_error()->text);
     else if (!stream_failed(r, rc))
         wk_respond(r, 200,
-                   json_pack("{s:I, s:o*}", "stream_id", (json_int_t)id, "files_dir",
-                             o.files ? wk_doc_text(wk_str(folder ? folder : "")) : NULL));
+                   json_pack("{s:I, s:o*, s:o*}", "stream_id", (json_int_t)id, "files_dir",
+                             o.files ? wk_doc_text(wk_str(folder ? folder : "")) : NULL, "bucket",
+                             wk_file_store_is_bucket(wk_req_node(r)) ? json_true() : NULL));
 }
 
 static void stream_send_chunk(struct wk_http_call *c, const wkim_reply *reply)

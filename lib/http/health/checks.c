@@ -17,6 +17,7 @@
 #include "node/recovery/refusals.h"
 #include "node/peers/replication.h"
 #include "node/backup/restore.h"
+#include "node/files/store.h"
 #include "node/settings/unfilled.h"
 #include "plugin/plugin.h"
 
@@ -487,7 +488,12 @@ static void checks_lost_files(const wkim_node *n, long long id, json_t *list)
 {
     const struct wk_file_losses lost = wk_file_check_losses(n);
 
-    if (lost.files)
+    if (lost.files && wk_file_store_is_missing(n))
+        wk_problem_add(list, WK_PROBLEM_ATTACHMENTS_HOMELESS, id, (long long)lost.files,
+                       "node %lld has neither files.dir nor a bucket, but knows of attachments "
+                       "(%lld) that are still in use, such as %s",
+                       id, (long long)lost.files, lost.example);
+    else if (lost.files)
         wk_problem_add(list, n->file_dir ? WK_PROBLEM_ATTACHMENTS_LOST : WK_PROBLEM_OBJECTS_LOST,
                        id, (long long)lost.files,
                        "node %lld knows of attachments (%lld) that are missing or damaged, "

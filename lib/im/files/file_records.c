@@ -137,9 +137,7 @@ struct im_file_entry im_file_entry_of(wkim_slice id, const struct im_file *f)
         e.queue = IM_FILE_QUEUE_DELETIONS;
     }
     /* Evidence stays, but an avatar goes with its uploader whichever profile has it. */
-    const bool awaits_deletion = e.queue == IM_FILE_QUEUE_ENDED || e.queue == IM_FILE_QUEUE_ERASED;
-
-    if (awaits_deletion && f->holds && !im_is_avatar_id(id))
+    if (e.queue != IM_FILE_QUEUE_TIMERS && im_file_is_needed(id, f))
         e.queue = 0;
     if (f->state == IM_FILE_DELETED && e.time_ms < f->upload_until_ms)
         e.time_ms = f->upload_until_ms;

@@ -2,6 +2,9 @@
  * each verification asks the bucket for every file that is needed (im_file_is_needed), according to
  * the records of the node's replicas.  The bucket checks its own bytes, so none are read.
  *
+ * A node with neither folder nor bucket has lost all of them.  It looks at each start, backup and
+ * restore, so that nobody takes its backups for complete.
+ *
  * The node does not see uploads either, so a file whose upload has never finished looks lost too.
  * What always holds:
  *
@@ -14,6 +17,7 @@
 
 #include "cluster/verify.h"
 #include "im/files/file_records.h"
+#include "im/restored.h"
 #include "node/backup/restore.h"
 #include "node/data.h"
 #include "node/files/owner.h"
@@ -40,7 +44,7 @@ struct wk_bucket_check {
     struct file lost[LOSSES_MAX];
     size_t n_lost;
     bool has_more_losses, is_marked;
-    uint64_t recheck_at_ms;
+    uint64_t recheck_at_ms, epoch;
 
     pthread_mutex_t lock; /* It guards what follows.  Only the job changes is_running. */
     bool is_wanted, is_running;
@@ -59,6 +63,14 @@ static bool bucket_wants(const struct wk_bucket_check *c, const struct file *f)
 
     wk_buf_fini(&row);
     return wants;
+}
+
+/* Returns 1, 0 or an error. */
+static int bucket_has(struct wk_file_objects *bucket, const struct file *f, wkim_error *err)
+{
+    if (wk_file_store_is_missing(bucket->task->node))
+        return 0;
+    return wk_objects_has(bucket, wk_str(f->id), err);
 }
 
 static void bucket_note_loss(struct wk_bucket_check *c, const struct file *f)
@@ -82,7 +94,7 @@ static void bucket_review(struct wk_bucket_check *c, struct wk_file_objects *buc
     if (asks)
         c->recheck_at_ms = wk_node_now_ms(c->node) + RECHECK_MS;
     for (size_t i = c->n_lost; i-- > 0;) {
-        const int has = asks ? wk_objects_has(bucket, wk_str(c->lost[i].id), &(wkim_error){}) : 0;
+        const int has = asks ? bucket_has(bucket, &c->lost[i], &(wkim_error){}) : 0;
 
         asks = asks && has >= 0;
         if (has > 0 || !bucket_wants(c, &c->lost[i]))
@@ -126,7 +138,7 @@ static int bucket_check_batch(struct wk_bucket_check *c, struct wk_file_objects 
 
         f->slot = c->at.slot;
         step->outcome.used += b->is_needed[i];
-        rc = b->is_needed[i] ? wk_objects_has(bucket, wk_str(f->id), &step->failure) : 1;
+        rc = b->is_needed[i] ? bucket_has(bucket, f, &step->failure) : 1;
         if (rc == 0 && bucket_wants(c, f)) /* It may have been deleted since the scan. */
             bucket_note_loss(c, f);
         if (rc >= 0)
@@ -138,11 +150,20 @@ static int bucket_check_batch(struct wk_bucket_check *c, struct wk_file_objects 
     return rc < 0 ? rc : WKIM_OK;
 }
 
+static bool bucket_missed_a_restore(const struct wk_bucket_check *c)
+{
+    return wk_file_store_is_missing(c->node) && c->epoch != im_restored_epoch(c->node->im);
+}
+
 static void bucket_begin_if_wanted(struct wk_bucket_check *c)
 {
     const uint64_t verifies_ms = wk_verify_status(c->node->cluster).started_ms;
+    const uint64_t epoch = im_restored_epoch(c->node->im);
+    const bool is_restored = bucket_missed_a_restore(c);
 
+    c->epoch = epoch;
     pthread_mutex_lock(&c->lock);
+    c->is_wanted |= is_restored;
     if (verifies_ms > c->verified_ms + SAME_PASS_MS) {
         c->verified_ms = verifies_ms;
         c->is_wanted = true;
@@ -184,6 +205,7 @@ static int bucket_step(void *check, struct wk_job_step *step)
     struct wk_bucket_check *c = check;
     struct wk_file_objects bucket = { .task = step->task };
     const uint32_t slots = wk_cluster_slot_count(c->node->cluster);
+    const bool has_none = wk_file_store_is_missing(c->node);
     int rc = WKIM_OK;
 
     step->outcome.again_ms = IDLE_MS;
@@ -192,7 +214,7 @@ static int bucket_step(void *check, struct wk_job_step *step)
         return WKIM_OK;
     bucket_begin_if_wanted(c);
     bucket_review(c, &bucket);
-    if (bucket_is_of_another(c->node))
+    if (bucket_is_of_another(c->node) || (has_none && c->has_more_losses))
         c->at.slot = slots;
     const bool may_ask = step->turn.is_rested && step->turn.retries;
 
@@ -202,7 +224,14 @@ static int bucket_step(void *check, struct wk_job_step *step)
     wk_objects_close(&bucket);
     bucket_publish(c, c->is_running && c->at.slot < slots);
     step->outcome.has_more = rc == WKIM_OK && c->is_running && step->turn.retries;
+    if (has_none && !c->is_marked && !c->is_running && !c->n_lost)
+        step->outcome.again_ms = WK_JOB_NEVER;
     return rc;
+}
+
+static enum wk_job_work bucket_poll(void *check, bool is_idle)
+{
+    return is_idle && bucket_missed_a_restore(check) ? WK_JOB_HAS_NEW : WK_JOB_HAS_OLD;
 }
 
 /* ---- other threads --------------------------------------------------------------------------- */
@@ -241,9 +270,10 @@ static void bucket_free(void *check)
 
 int wk_bucket_check_add(wkim_node *n, wkim_error *err)
 {
-    static const struct wk_job_calls calls = { .step = bucket_step, .free = bucket_free };
+    static const struct wk_job_calls calls = { bucket_step, bucket_poll, bucket_free };
+    const bool has_none = wk_file_store_is_missing(n);
 
-    if (n->bucket_check || n->world || !wk_file_store_is_bucket(n) || !wk_objects_are_reachable())
+    if (n->bucket_check || n->world || (!has_none && !wk_objects_are_reachable()))
         return WKIM_OK;
     struct wk_bucket_check *c = wk_calloc(1, sizeof(*c));
 
@@ -253,7 +283,8 @@ int wk_bucket_check_add(wkim_node *n, wkim_error *err)
 
     c->node = n;
     c->verified_ms = last.finished_ms ? last.started_ms : 0;
-    c->is_wanted = c->is_marked = wk_mark_read(n->data_dir, MARK, &(uint64_t){ 0 }, NULL) != 0;
+    c->is_marked = wk_mark_read(n->data_dir, MARK, &(uint64_t){ 0 }, NULL) != 0;
+    c->is_wanted = c->is_marked || has_none;
     pthread_mutex_init(&c->lock, NULL);
     n->bucket_check = c;
     wk_job_add(n, WK_JOB_BUCKET_CHECK, &calls, c);

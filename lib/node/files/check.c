@@ -30,6 +30,7 @@
 #include "node/files/dir.h"
 #include "node/files/owner.h"
 #include "node/backup/restore.h"
+#include "node/files/store.h"
 #include "node/jobs/runner.h"
 
 #define ROUND_MARK "FILES_ROUND"   /* It counts the shares that this node has read. */
@@ -525,7 +526,7 @@ void wk_file_check_ask(wkim_node *n, enum wk_file_pass pass)
 {
     struct wk_file_check *c = n->file_check;
 
-    if (n->bucket_check && pass == WK_FILE_PASS_ALL)
+    if (n->bucket_check && (pass == WK_FILE_PASS_ALL || wk_file_store_is_missing(n)))
         wk_bucket_check_ask(n->bucket_check);
     if (!c)
         return;

@@ -38,7 +38,7 @@ void wk_file_owner_note_versions(wkim_node *n, enum wk_s3_versions sign);
 bool wk_file_owner_holds_back(const wkim_node *n);
 
 /* For the step of another job, before it deletes.  It reads the mark anew, and blocks.
- *   WKIM_EDENIED  the files are another cluster's, so this one never deletes them
+ *   WKIM_EDENIED  the files are another cluster's, or the node has neither folder nor bucket
  *   WKIM_EAGAIN   that is not decided yet, and the verdict says why
  *   WKIM_EIO      the mark cannot be read */
 int wk_file_owner_confirm(struct wk_task *t, wkim_error *err);

@@ -31,17 +31,15 @@ bool wk_file_owner_holds_back(const wkim_node *n)
 {
     const enum wk_claim_state state = wk_file_ownership(n).state;
 
-    return state != WK_CLAIM_UNKNOWN && state != WK_CLAIM_OWNER;
+    return !n->file_owner || (state != WK_CLAIM_UNKNOWN && state != WK_CLAIM_OWNER);
 }
 
 int wk_file_owner_confirm(struct wk_task *t, wkim_error *err)
 {
     struct wk_file_owner *o = t->node->file_owner;
 
-    if (im_is_rehearsal(t->node->im))
+    if (!o || im_is_rehearsal(t->node->im))
         return WKIM_EDENIED;
-    if (!o)
-        return WKIM_OK;
     pthread_mutex_lock(&o->lock);
     o->is_asked = true;
     pthread_mutex_unlock(&o->lock);

@@ -127,8 +127,7 @@ static int store_bucket_has_file(struct wk_file_store *s, wkim_error *err)
 
 static int store_bucket_delete(struct wk_file_store *s, wkim_slice id, wkim_error *err)
 {
-    if (!wk_file_store_is_bucket(s->task->node))
-        return wk_fail(err, WKIM_ECONFIG, "this node has neither files.dir nor a bucket");
+    WK_ASSERT(wk_file_store_is_bucket(s->task->node));
     return wk_objects_delete(&s->bucket, id, err);
 }
 
@@ -150,6 +149,11 @@ static const struct wk_file_store_calls bucket_calls = { .read_mark = store_buck
 bool wk_file_store_is_bucket(const wkim_node *n)
 {
     return *wkim_config_get(n->cfg, "files.s3.publicUrl");
+}
+
+bool wk_file_store_is_missing(const wkim_node *n)
+{
+    return !n->file_dir && !wk_file_store_is_bucket(n);
 }
 
 struct wk_file_store wk_file_store_open(struct wk_task *t)

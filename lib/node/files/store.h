@@ -27,4 +27,5 @@ struct wk_file_store_calls {
 struct wk_file_store wk_file_store_open(struct wk_task *t);
 void wk_file_store_close(struct wk_file_store *s);
 bool wk_file_store_is_bucket(const wkim_node *n);
+bool wk_file_store_is_missing(const wkim_node *n); /* The node has neither a folder nor a bucket. */
 #endif

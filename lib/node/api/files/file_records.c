@@ -8,6 +8,7 @@
 #include <stdio.h>
 
 #include "im/files/file_records.h"
+#include "node/files/store.h"
 
 #define PAGE_DEFAULT 50
 #define CURSOR_BYTES 48
@@ -272,7 +273,7 @@ static void records_fill_deleted(struct wk_api_call *a, struct wkim_reply *r)
 int wkim_file_delete(wkim_node *n, wkim_slice file_id, wkim_queue *q, uint64_t tag)
 {
     WK_REMOTE_WRITE(&file_id);
-    const int rc = wk_file_ready(n, false);
+    const int rc = wk_file_store_is_missing(n) ? wk_api_started(n) : wk_file_ready(n, false);
 
     return rc == WKIM_OK ? records_find(n, file_id, records_on_found, records_fill_deleted, q, tag)
                          : rc;

@@ -14,10 +14,14 @@
 #include "backup/files.h"
 #include "base/folder.h"
 
-static int draft_refuse_taken(const struct wk_backup_draft *d, wkim_error *err)
+#define NAME_FORMAT "node-%u" WK_BACKUP_ENDING
+
+int wk_backup_draft_refuse_taken(const char *dir, uint32_t node_id, wkim_error *err)
 {
-    char path[PATH_MAX];
-    const int rc = wk_backup_path(path, d->dir, d->name, err);
+    char path[PATH_MAX], name[40];
+
+    (void)snprintf(name, sizeof(name), NAME_FORMAT, node_id);
+    const int rc = wk_backup_path(path, dir, name, err);
 
     if (rc != WKIM_OK)
         return rc;
@@ -36,8 +40,9 @@ static int draft_choose_folder(struct wk_backup_draft *d, const char *dir, uint3
 
     while (n > 1 && dir[n - 1] == '/')
         n--;
+    d->node_id = node_id;
     d->is_inside = wk_folder_has(dir) != 0;
-    (void)snprintf(d->name, sizeof(d->name), "node-%u" WK_BACKUP_ENDING, node_id);
+    (void)snprintf(d->name, sizeof(d->name), NAME_FORMAT, node_id);
     (void)snprintf(d->dir, sizeof(d->dir), "%.*s", (int)n, dir);
     if (snprintf(d->folder, sizeof(d->folder), "%s%cincomplete-%u", d->dir,
                  d->is_inside ? '/' : '.', node_id) >= PATH_MAX)
@@ -59,7 +64,7 @@ int wk_backup_draft_begin(struct wk_backup_draft *d, const char *dir, uint32_t n
     int rc = draft_choose_folder(d, dir, node_id, err);
 
     if (rc == WKIM_OK)
-        rc = draft_refuse_taken(d, err);
+        rc = wk_backup_draft_refuse_taken(d->dir, d->node_id, err);
     if (rc == WKIM_OK)
         rc = wk_backup_folder_make(d->folder, err);
     if (rc != WKIM_OK)
@@ -103,7 +108,7 @@ static int draft_move_files(const struct wk_backup_draft *d, wkim_error *err)
 
 static int draft_move_parts(struct wk_backup_draft *d, wkim_error *err)
 {
-    int rc = draft_refuse_taken(d, err);
+    int rc = wk_backup_draft_refuse_taken(d->dir, d->node_id, err);
 
     if (rc == WKIM_OK)
         rc = draft_move_files(d, err);

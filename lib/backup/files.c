@@ -339,6 +339,7 @@ int wk_files_each(const char *from, wk_files_each_fn each, void *user, wkim_erro
 /* ---- the target ------------------------------------------------------------------------------ */
 
 struct copy {
+    const _Atomic bool *stop; /* of a check */
     struct reader reader;
     wkim_backup_files *out;
     FILE *list;       /* A backup lists what it has saved. */
@@ -693,7 +694,7 @@ static int files_copy_all(const wkim_backup_copy_options *o, bool is_saved, uint
     if (rc == WKIM_OK && c.to >= 0 && syncfs(c.to) != 0)
         rc = files_copy_fail(&c, "");
     if (rc == WKIM_OK && is_backup)
-        rc = wk_saved_list_publish(o->to, err);
+        rc = wk_saved_list_publish(o->to, out->bytes, err);
     if (c.to >= 0)
         close(c.to);
     if (c.previous >= 0)
@@ -721,6 +722,9 @@ static int files_check_one(void *user, const char *id, uint64_t bytes)
 {
     struct copy *c = user;
     char path[PATH_MAX];
+
+    if (c->stop && *c->stop)
+        return WKIM_ESTOPPED;
     const int rc = wk_backup_path(path, c->reader.o->from, id, c->reader.err);
     const int error = rc == WKIM_OK ? wk_label_verify(AT_FDCWD, path) : 0;
 
@@ -734,9 +738,10 @@ static int files_check_one(void *user, const char *id, uint64_t bytes)
     return rc;
 }
 
-int wk_files_check(const wkim_backup_copy_options *o, wkim_backup_files *out, wkim_error *err)
+int wk_files_check(const wkim_backup_copy_options *o, const _Atomic bool *stop,
+                   wkim_backup_files *out, wkim_error *err)
 {
-    struct copy c = { .reader = { .o = o, .err = err }, .out = out };
+    struct copy c = { .reader = { .o = o, .err = err }, .out = out, .stop = stop };
 
     return wk_files_each(o->from, files_check_one, &c, err);
 }

@@ -50,8 +50,10 @@ int wk_files_copy_back(const wkim_backup_copy_options *o, wkim_backup_files *out
 /* The same, but it leaves out the uploaders that o->to notes as erased at saved_ms or later. */
 int wk_files_restore(const wkim_backup_copy_options *o, uint64_t saved_ms, wkim_backup_files *out,
                      wkim_error *err);
-/* Reads all files of the saved folder o->from, and counts them as a copy would. */
-int wk_files_check(const wkim_backup_copy_options *o, wkim_backup_files *out, wkim_error *err);
+/* Reads all files of the saved folder o->from, and counts them as a copy would.  It ends with
+ * WKIM_ESTOPPED once *stop is true.  stop may be NULL. */
+int wk_files_check(const wkim_backup_copy_options *o, const _Atomic bool *stop,
+                   wkim_backup_files *out, wkim_error *err);
 /* Whether the saved folder has the file, and no digest speaks against it.  It reads the file. */
 bool wk_files_has_intact(const char *from, const char *id);
 /* Says where a configuration keeps attachments.  cfg may be NULL. */

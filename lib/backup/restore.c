@@ -170,6 +170,8 @@ static int restore_rows(struct restore *r)
 
     if (c.bad || slot >= r->file.head.slot_count)
         return wk_backup_file_damaged(&r->file, r->err);
+    if (r->files.stop && *r->files.stop)
+        return WKIM_ESTOPPED;
     const wkim_backup so_far = { sizeof(so_far), r->newest.unix_ms, r->bytes + r->file.bytes,
                                  r->file.slots_read, r->newest.slot_count, 0 };
     if (r->progress)
@@ -582,8 +584,8 @@ static int restore_into_sink(struct restore *r)
     return rc == WKIM_OK ? r->sink->end(r->sink->user, &r->newest, &r->state) : rc;
 }
 
-int wk_backup_read(const wkim_restore_options *o, const struct wk_backup_sink *sink,
-                   wkim_backup *out)
+static int restore_read(const wkim_restore_options *o, const struct wk_backup_sink *sink,
+                        const _Atomic bool *stop, wkim_backup *out)
 {
     const char *dir = o->dir, *data_dir = o->data_dir;
     const int fd = dir || o->fd < 0 || o->fd > INT_MAX ? -1 : (int)o->fd;
@@ -605,6 +607,7 @@ int wk_backup_read(const wkim_restore_options *o, const struct wk_backup_sink *s
     r->progress = o->progress;
     r->user = o->user;
     r->sink = sink;
+    r->files.stop = stop;
     r->later = (struct wk_later){ .o = o, .put = restore_put, .user = r };
     r->is_rehearsal = o->rehearsal;
     r->chooses_skip = !o->skip_seq && (data_dir || sink);
@@ -629,6 +632,17 @@ int wk_backup_read(const wkim_restore_options *o, const struct wk_backup_sink *s
     wk_later_fini(&r->later);
     wk_free(r);
     return (int)wk_error_end(rc == WKIM_OK && out ? WK_SIZED_OUT(out, &found, "wkim_backup") : rc);
+}
+
+int wk_backup_read(const wkim_restore_options *o, const struct wk_backup_sink *sink,
+                   wkim_backup *out)
+{
+    return restore_read(o, sink, NULL, out);
+}
+
+int wk_backup_check_until(const wkim_restore_options *o, const _Atomic bool *stop, wkim_backup *out)
+{
+    return restore_read(o, NULL, stop, out);
 }
 
 int wkim_backup_load(const char *dir, int fd, const char *data_dir,

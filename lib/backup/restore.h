@@ -20,4 +20,7 @@ struct wk_backup_sink {
 /* Into o->data_dir or the sink.  With neither, it only checks. */
 int wk_backup_read(const wkim_restore_options *o, const struct wk_backup_sink *sink,
                    wkim_backup *out);
+/* As wkim_backup_check_with, but it ends with WKIM_ESTOPPED soon after *stop has become true. */
+int wk_backup_check_until(const wkim_restore_options *o, const _Atomic bool *stop,
+                          wkim_backup *out);
 #endif

@@ -364,7 +364,8 @@ static int files_check(struct wk_restore_files *f, wkim_error *err)
     int rc = *f->from ? wk_saved_list_check(f->from, files_note_vanished, f, err) : WKIM_OK;
 
     if (rc == WKIM_OK && *f->from && is_told)
-        rc = (o->quick ? wk_files_copy_back : wk_files_check)(&how, &f->result, err);
+        rc = o->quick ? wk_files_copy_back(&how, &f->result, err)
+                      : wk_files_check(&how, f->stop, &f->result, err);
     if (files_are_in_bucket(f)) {
         f->result.left_out = WKIM_LEFT_OUT_BUCKET;
         f->result.missing = 0;

@@ -8,8 +8,9 @@
 /* While this is all zeros, the calls do nothing. */
 struct wk_restore_files {
     const wkim_restore_options *o;
-    char from[PATH_MAX]; /* This is empty if the backup has no attachments. */
-    char *to;            /* This is NULL if they are not restored. */
+    const _Atomic bool *stop; /* It ends a check early, and may be NULL. */
+    char from[PATH_MAX];      /* This is empty if the backup has no attachments. */
+    char *to;                 /* This is NULL if they are not restored. */
     bool compares;
     bool had_folder, had_bucket; /* The backup's cluster has kept attachments there. */
     json_t *named;               /* A check has named these files as missing. */

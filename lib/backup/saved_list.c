@@ -1,13 +1,16 @@
 #include "backup/saved_list.h"
 
 #include <errno.h>
+#include <inttypes.h>
 
 #include "backup/file.h"
 #include "base/folder.h"
+#include "base/json.h"
 #include "im/file_requests.h"
 
 #define LIST "meta/saved"
 #define DRAFT LIST ".part"
+#define TOTAL "saved-bytes"
 
 int wk_saved_list_begin(const char *root, FILE **out, wkim_error *err)
 {
@@ -20,16 +23,33 @@ int wk_saved_list_begin(const char *root, FILE **out, wkim_error *err)
     return *out ? WKIM_OK : wk_backup_errno(err, path);
 }
 
-int wk_saved_list_publish(const char *root, wkim_error *err)
+int wk_saved_list_publish(const char *root, uint64_t bytes, wkim_error *err)
 {
-    char draft[PATH_MAX], list[PATH_MAX], meta[PATH_MAX];
+    char draft[PATH_MAX], list[PATH_MAX], meta[PATH_MAX], total[24];
     const int rc = wk_backup_path(draft, root, DRAFT, err);
 
     if (rc != WKIM_OK)
         return rc;
     (void)wk_backup_path(list, root, LIST, err);
     (void)wk_backup_path(meta, root, "meta", err);
+    (void)snprintf(total, sizeof(total), "%" PRIu64 "\n", bytes);
+    if (!wk_folder_put(meta, TOTAL, wk_str(total)))
+        return wk_backup_errno(err, meta);
     return rename(draft, list) == 0 ? wk_backup_folder_sync(meta, err) : wk_backup_errno(err, list);
+}
+
+int64_t wk_saved_list_bytes(const char *root)
+{
+    struct wk_buf text = WK_BUF_INIT;
+    json_t *total = NULL;
+
+    if (wk_folder_get(root, "meta/" TOTAL, &text))
+        total = wk_json_load(wk_buf_slice(&text), JSON_DECODE_ANY, NULL);
+    const int64_t bytes = json_is_integer(total) ? json_integer_value(total) : -1;
+
+    json_decref(total);
+    wk_buf_fini(&text);
+    return bytes;
 }
 
 static int saved_list_read(FILE *list, const char *root, void (*each)(void *user, const char *id),

@@ -511,6 +511,7 @@ void wk_http_stop(struct wk_http *h)
     wkim_node_set_report(h->node, NULL, NULL);
     wk_client_tunnel_close(h);
     wk_probe_stop(h->probe);
+    wk_operator_stop(h);
     /* The workers use memory of requests, so they end first. */
     wk_workers_stop(&h->workers);
     wk_history_free(h->history); /* before the base of its timer */

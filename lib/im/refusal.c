@@ -130,6 +130,8 @@ static void refusal_take_of_sender(void *arg, const struct im_recent_item *it)
         return;
     wk_buf_clear(&s->row);
     im_refused_json(&s->row, &r, it->wall_ms);
+    s->row.n -= !s->row.oom; /* The object gets one more member. */
+    wk_buf_printf(&s->row, ",\"client_msg_no_hash\":%lld}", (long long)no_hash);
     wk_buf_str(&s->rows, wk_buf_slice(&s->row));
     s->rows.oom |= s->row.oom;
     s->total++;

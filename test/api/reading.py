@@ -50,7 +50,7 @@ WRITES = """
 /conversations/activate /conversations/clear /conversations/clearUnread /conversations/delete /conversations/read
 /conversations/setUnread /conversations/settings /feed/ack /file/delete /file/upload /group/add /group/create /group/disband /group/invite
 /group/join /group/leave /group/member /group/preview /group/remove /group/settings /group/unban /manager/login /manager/logout
-/manager/v1/backups /manager/v1/channel/flags /manager/v1/channel/members/add /manager/v1/channel/members/remove
+/manager/v1/backups /manager/v1/backups/verify /manager/v1/channel/flags /manager/v1/channel/members/add /manager/v1/channel/members/remove
 /manager/v1/cluster/replicas /manager/v1/cluster/upgrade /manager/v1/connections/kick /manager/v1/message/delete
 /manager/v1/message/recall /manager/v1/nodes/:id/drain /manager/v1/nodes/:id/remove /manager/v1/nodes/:id/undrain
 /manager/v1/file/delete /manager/v1/file/get /manager/v1/profile/set /manager/v1/reports/dismiss /manager/v1/slots/:id/leader /manager/v1/slots/:id/move /manager/v1/storage/scrub

@@ -40,6 +40,8 @@ class ManagerApi(srv.Running, unittest.TestCase):
                     if body and "file_id" in body:
                         upload = {**docs.GROUP, "login_uid": "alice", "size": 1, "content_type": "text/plain"}
                         body["file_id"] = self.server.post("/file/upload", upload)[1]["file_id"]
+                    if path.endswith("/backups/verify"):
+                        srv.eventually(lambda: self.assertNotIn("running", self.admin.get("backups")))
                     status, answer = self.admin.call(method, where, **(body or query))
                     shown, response = next(iter(op["responses"].items()))
                     content = response["content"]["application/json"]

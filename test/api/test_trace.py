@@ -261,6 +261,43 @@ class Support(srv.Running, unittest.TestCase):
                             ("channel/blocks", {"channel_id": "ann"})):
             self.assertEqual(self.admin.call("GET", path, **query)[0], 400, query)
 
+    def test_refusals_are_filtered_and_paged(self):
+        self.start()
+        ann = self.client("ann")
+        self.api("/user/block", login_uid="bob", uids=["ann"])
+        ann.say("bob", 1, "x")
+        for i in range(30):
+            ann.say(f"g{i}", 2, "x")
+        everything = self.admin.get("refusals", from_uid="ann", limit=100)["items"]
+        self.assertEqual([r["channel_id"] for r in everything], [*(f"g{i}" for i in range(29, -1, -1)), "bob"])
+        for limit in (1, 7):
+            self.assertEqual(self.admin.column("channel_id", "refusals", from_uid="ann", limit=limit),
+                             [r["channel_id"] for r in everything])
+        oldest = everything[-1]
+        for query in ({"channel_id": "bob"}, {"channel_id": "bob@ann"}, {"channel_type": 1}, {"message_id": oldest["message_id"]},
+                      {"channel_type": 1, "since_ms": oldest["at_ms"], "until_ms": oldest["at_ms"]}):
+            found = self.admin.get("refusals", from_uid="ann", **query)
+            self.assertEqual((found["items"], found["total"]), ([oldest], 1), query)
+        for query in ({"until_ms": oldest["at_ms"] - 1}, {"since_ms": everything[0]["at_ms"] + 1}, {"client_msg_no": "other"}):
+            self.assertEqual(self.admin.get("refusals", from_uid="ann", **query)["items"], [], query)
+        self.assertEqual(self.admin.call("GET", "refusals", from_uid="ann", cursor="AAAA")[0], 400)
+
+    def test_a_trace_gives_the_cause_in_a_direct_chat(self):
+        def cause(uid):
+            (entry,) = self.admin.get("message/trace", client_msg_no=uid)["receivers"]["list"]
+            return entry["state"], entry.get("cause")
+        for records_sign_ins in (True, False):
+            self.start(tokenAuthOn=records_sign_ins)
+            for uid in ("away", "banned", "reader", "typo"):
+                if uid != "typo":
+                    self.api("/user/token", uid=uid, token="t")
+                self.api("/message/send", from_uid="ann", channel_id=uid, channel_type=1, client_msg_no=uid, payload="eA==")
+            self.server.settle()
+            self.admin.post("user/ban", uid="banned", banned=True)
+            self.api("/conversations/clearUnread", uid="reader", channel_id="ann", channel_type=1)
+            self.assertEqual([cause(uid) for uid in ("away", "banned", "reader", "typo")],
+                             [("offline", why) for why in (None, "banned", "read", "unknown_uid" if records_sign_ins else None)])
+
     def test_old_refusals_make_room_and_the_answer_says_so(self):
         self.start()
         ann, eve = self.client("ann"), self.client("e" * 600)

@@ -1,5 +1,5 @@
 import assert from 'node:assert/strict';
-import { copyFile, readFile } from 'node:fs/promises';
+import { copyFile } from 'node:fs/promises';
 import path from 'node:path';
 import { Server } from '../sdk/server.mjs';
 import { eventually } from '../sdk/suite.mjs';
@@ -14,6 +14,23 @@ export async function withSingleNode(options, prepare, use) {
   } finally {
     await node.end();
   }
+}
+
+// A node of its own, and a page on which its administrator has signed in.
+export function withConsole(context, name, options, use, prepare) {
+  return withSingleNode({ auth: { users: ['boss:boss-password:*'] }, ...options }, prepare, async (address, node) => {
+    const ui = await Driver.open(context, node.consoleUrl ?? address);
+    try {
+      await ui.load('/');
+      await ui.signIn('boss', 'boss-password');
+      await use(ui, node);
+    } catch (error) {
+      await ui.screenshot(`failed-${name}`);
+      throw error;
+    } finally {
+      await ui.page.close();
+    }
+  });
 }
 
 export const access = {
@@ -139,10 +156,7 @@ export const access = {
     );
     await ui.load('/cluster/nodes');
     await ui.button('Sign in').waitFor();
-    await ui.signIn(
-      'admin',
-      await readFile(path.join(site.cluster.nodes[0].options.rootDir, 'admin.password'), 'utf8'),
-    );
+    await ui.signIn('admin', await site.password());
     await ui.sees('Controller');
     assert.equal(page.url(), `${site.url}/web/nodes`);
     assert.equal(ui.upstreams.size, 3);

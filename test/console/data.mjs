@@ -8,7 +8,7 @@ export const data = {
   async a_message_is_found_by_sender_with_why_it_did_not_arrive({ site, ui, page }) {
     await ui.link('Messages').click();
     await ui.filter('Sender', 'alice');
-    assert.equal(await ui.row('').count(), 1);
+    await ui.sees('1 shown', ui.card('Stored messages'));
     await ui.link(site.messageId).click();
     await ui.sees('carol', page.locator('.timeline li', { hasText: 'Not delivered: offline' }));
     await ui.sees('bob', page.locator('.timeline li', { hasText: /^Delivered/ }));
@@ -76,7 +76,7 @@ export const data = {
     const accepted = async () => (await site.clients.bob.send('support', GROUP, 'Hello?')).result?.reasonCode === 1;
     await ui.go('/channel?channel_id=support&channel_type=2');
     await ui.button('Deny list').click();
-    await ui.act('Add users', page, { uids: 'bob\nmallory\n' });
+    await ui.act('Add users', page, { uids: 'bob\ncarol\n' });
     assert.ok(!(await accepted()));
     await ui.act('Remove', ui.row('bob'));
     await ui.act('Change status', page, { ban: true });
@@ -150,5 +150,9 @@ export const removal = {
       messages.map((message) => message.from_uid),
       ['bob', 'bob'],
     );
+    await site.cluster.token('alice', 0);
+    await ui.go('/user?uid=alice');
+    await ui.sees('In use again', ui.card('Erasure'));
+    assert.equal(await page.getByText('Erased', { exact: true }).count(), 0);
   },
 };

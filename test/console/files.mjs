@@ -8,18 +8,18 @@ import { withSingleNode } from './access.mjs';
 import { Driver } from './driver.mjs';
 
 const SCRIPT = '<script>fetch("/script-ran")</script>';
-const PICTURE = `<svg xmlns="http://www.w3.org/2000/svg" width="160" height="100">${SCRIPT}<circle cx="80" cy="50" r="45" fill="teal"/></svg>`;
+export const PICTURE = `<svg xmlns="http://www.w3.org/2000/svg" width="160" height="100">${SCRIPT}<circle cx="80" cy="50" r="45" fill="teal"/></svg>`;
 const ACCOUNTS = ['mod:moderator-password:*', 'viewer:viewer-password:[message:r,payload:w]'];
 
 async function upload(node, from, to, content_type, body) {
   const chat = { login_uid: from, channel_id: to, channel_type: 1 };
   const { file_id, url, headers } = await node.post('/file/upload', { ...chat, content_type, size: body.length });
-  assert.ok((await fetch(url, { method: 'PUT', headers, body })).ok);
+  assert.ok((await fetch(node.uploadTo?.(url) ?? url, { method: 'PUT', headers, body })).ok);
   return file_id;
 }
 
 // Sends a file from Quin to Pete, who reports it with this reason.
-async function reportFile(node, reason, content_type, body, preview) {
+export async function reportFile(node, reason, content_type, body, preview) {
   const chat = { login_uid: 'quin', channel_id: 'pete', channel_type: 1 };
   const file_id = await upload(node, 'quin', 'pete', content_type, body);
   const payload = btoa(JSON.stringify({ type: 2, url: file_id, preview }));
@@ -54,20 +54,27 @@ async function moderate(context, name, options, filesOrigin) {
 
       await reveal(ui, 'mod', 'moderator-password');
       await ui.sees('Users can no longer open it', row);
+      await ui.sees('[Picture]', row);
+      assert.doesNotMatch(await row.innerText(), /"type"/);
       // Opening either file saves it, so its script cannot run.
       for (const link of [ui.link('Reported picture', row), ui.link('Open the attachment', ui.row('a page'))])
         await Promise.all([ui.page.waitForEvent('download'), link.click()]);
       await ui.screenshots(`reported-file-in-a-${name}`);
       const href = await row.locator('img').getAttribute('src');
       assert.match(await ui.act('Delete file', row, { confirmation: `#${picture.message_seq}` }), /cannot be undone/);
-      await ui.sees(/File (is being )?deleted/, row);
+      await ui.sees('File deleted', row);
       assert.equal(await row.locator('img').count(), 0);
       await eventually('the bytes to go', async () => (await fetch(href)).status === 404);
       assert.match(await stateOf(preview), /^delet/);
       // A sender cannot have somebody else's file deleted by naming it as the preview.
       await ui.act('Delete file', ui.row('a page'), { confirmation: `#${page.message_seq}` });
-      await ui.sees(/File (is being )?deleted/, ui.row('a page'));
+      await ui.sees('File deleted', ui.row('a page'));
       assert.equal(await stateOf(petes), 'carried');
+      await ui.go('/backups');
+      await ui.act('Back up now', ui.page, { name: 'after' });
+      await ui.row(/^after\d+Not verified/).waitFor();
+      await ui.act('Verify');
+      await ui.row(/^after\d+Verified/).waitFor();
       await ui.go('/audit');
       await ui.sees('file/delete', ui.row(picture.file_id).filter({ hasText: 'file/delete' }));
       assert.deepEqual(ui.problems.filter((url) => !url.startsWith(filesOrigin) || url.includes('script-ran')), []);

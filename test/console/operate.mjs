@@ -36,8 +36,37 @@ export const operations = {
   async the_cluster_is_backed_up({ ui, page }) {
     await ui.go('/backups');
     await ui.act('Back up now', page, { name: 'monday' });
-    await ui.row(/monday.*Complete/).waitFor();
+    await ui.row(/monday.*Not verified/).waitFor();
+    await ui.act('Verify', ui.row('monday'));
+    await ui.row(/monday.*Verified/).waitFor();
     await ui.screenshot('backed-up');
+  },
+
+  async another_webhook_address_pauses_the_webhooks_until_a_restart({ site, ui, page }) {
+    const node = site.cluster.nodes[2];
+    const { webhook } = node.options;
+    async function restartWith(httpAddr) {
+      await node.stop();
+      node.options.webhook = { ...webhook, httpAddr };
+      await node.configure();
+      await node.start();
+    }
+    const paused = 'Webhooks are paused until the addresses agree';
+    await restartWith(`${webhook.httpAddr}-other`);
+    try {
+      await ui.go('/');
+      const reason = page.locator('.reasons li', { hasText: 'webhook.httpAddr differs' });
+      assert.match(await reason.innerText(), /paused until the addresses agree.*restart/);
+      assert.doesNotMatch(await reason.innerText(), /reload/);
+      await ui.screenshots('webhooks-paused');
+      await ui.go('/webhooks');
+      await ui.sees(paused);
+    } finally {
+      await restartWith(webhook.httpAddr);
+    }
+    await page.getByText(paused).waitFor({ state: 'detached' });
+    // The restart has closed Eve's connection.
+    await site.clients.eve.connect();
   },
 };
 
@@ -57,6 +86,8 @@ export const membership = {
     await site.cluster.nodes[1].stop('SIGKILL');
     await ui.sees(/Node 1002 .*Check its process.*Since .*\d/, page.locator('.verdict.warn'));
     await ui.sees('2 of 3 nodes online · 16 of 16 slots served');
+    assert.doesNotMatch(await page.innerText('.verdict'), /`/);
+    assert.match(await page.locator('.verdict code').first().innerText(), /^wkim-/);
     await ui.screenshot('killed');
     await ui.button('中文').click();
     await ui.sees('节点 1002 已离线');

@@ -1,6 +1,6 @@
 import { spawn } from 'node:child_process';
 import { once } from 'node:events';
-import { writeFile } from 'node:fs/promises';
+import { readFile, writeFile } from 'node:fs/promises';
 import { createServer } from 'node:http';
 import path from 'node:path';
 import { text } from 'node:stream/consumers';
@@ -14,7 +14,7 @@ export const GROUP = 2;
 export const MARKUP = '<img src=x onerror=alert(1)>';
 export const ODD_UIDS = [MARKUP, '=SUM(1,"2")', '-2+3', '007', '../a%20b?c=d+e', '孙悟空'];
 
-async function startNginx(folder, nodes) {
+export async function startNginx(folder, servers) {
   const config = path.join(folder, 'nginx.conf');
   await writeFile(
     config,
@@ -22,12 +22,13 @@ async function startNginx(folder, nodes) {
     http {
       access_log off;
       ${['client_body', 'proxy', 'fastcgi', 'uwsgi', 'scgi'].map((kind) => `${kind}_temp_path ${kind};`).join(' ')}
-      upstream nodes { ${nodes.map((node) => `server ${node.options.manager.addr};`).join(' ')} }
-      server { listen ${FRONT}; location / { proxy_pass http://nodes; add_header X-Node $upstream_addr; } }
+      ${servers}
     }`,
   );
   const env = { PATH: `${process.env.PATH}:/usr/sbin` };
-  return spawn('nginx', ['-p', folder, '-c', config, '-e', 'nginx.log'], { env, stdio: 'inherit' });
+  const nginx = spawn('nginx', ['-p', folder, '-c', config, '-e', 'nginx.log'], { env, stdio: 'inherit' });
+  await once(nginx, 'spawn');
+  return nginx;
 }
 
 // Alice and Bob are online on different nodes, Carol is offline, and Eve is not in the group.
@@ -70,6 +71,7 @@ export async function withSite(use) {
   });
   // The receiver fails at first, so the sample messages become dead letters.
   const site = { cluster, url: `http://${FRONT}`, clients: {}, receiver: { status: 500, accepted: [] } };
+  site.password = () => readFile(path.join(cluster.nodes[0].options.rootDir, 'admin.password'), 'utf8');
   const receiver = createServer(async (request, response) => {
     const body = await text(request).catch(() => '[]');
     if (site.receiver.status === 200) site.receiver.accepted.push(...JSON.parse(body));
@@ -85,8 +87,11 @@ export async function withSite(use) {
       await node.configure();
     }
     await cluster.start();
-    nginx = await startNginx(cluster.nodes[0].folder, cluster.nodes);
-    await once(nginx, 'spawn');
+    nginx = await startNginx(
+      cluster.nodes[0].folder,
+      `upstream nodes { ${cluster.nodes.map((node) => `server ${node.options.manager.addr};`).join(' ')} }
+      server { listen ${FRONT}; location / { proxy_pass http://nodes; add_header X-Node $upstream_addr; } }`,
+    );
     await eventually('nginx', () =>
       fetch(`${site.url}/health`).then(
         (r) => r.ok,

@@ -42,6 +42,7 @@ export const support = {
 
   async a_trace_calls_no_newcomer_and_no_sender_offline({ site: { cluster }, ui, page }) {
     const channel = { channel_id: 'late', channel_type: GROUP };
+    await cluster.token('ugo', 0);
     await cluster.group('late', ['tina', 'ugo']);
     const { data } = await cluster.send('tina', 'late', GROUP, { content: 'Hi' });
     await cluster.post('/channel/subscriber_add', { ...channel, subscribers: ['vera'] });

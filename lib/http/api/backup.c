@@ -1,22 +1,23 @@
-/* Making and listing backups.  The caller gives a name and no path: all stays below backup.dir. */
+/* Making, verifying and listing backups.  The caller gives a name and no path: all stays below
+ * backup.dir. */
 #include "http/answer.h"
 
 #include "backup/backup.h"
-#include "base/folder.h"
+#include "backup/draft.h"
+#include "backup/shelf.h"
+#include "base/mem.h"
 #include "http/decode.h"
 #include "http/manager/operator.h"
 #include "http/manager/respond.h"
 #include "http/route.h"
 #include "http/text.h"
 #include "node/files/dir.h"
+#include "node/node.h"
 
 #include <ctype.h>
-#include <dirent.h>
-#include <errno.h>
 #include <limits.h>
 #include <stdio.h>
 #include <string.h>
-#include <sys/stat.h>
 #include <wkim/backup.h>
 
 #define NAME_BYTES_MAX WK_BACKUP_NAME_MAX
@@ -155,13 +156,11 @@ static struct wk_operator_backup *backup_poll(struct wk_req *r)
     return b;
 }
 
-void wk_api_backup_start(struct wk_req *r)
+static void backup_start_now(struct wk_req *r)
 {
     struct wk_operator_backup *b = backup_poll(r);
     wkim_queue *q = NULL;
 
-    if (!backup_read_folder(r))
-        return;
     if (b->queue) {
         wk_respond_error(r, 409, "backup_running", "a backup is already running on this node");
         return;
@@ -180,61 +179,123 @@ void wk_api_backup_start(struct wk_req *r)
     wk_respond(r, 202, json_pack("{s:s}", "running", b->name));
 }
 
+/* Other obstacles are left to the backup itself, which counts them as its failure. */
+static json_t *backup_refuse_taken(void *request, int *status)
+{
+    const struct wk_req *r = request;
+
+    if (wk_backup_draft_refuse_taken(r->state, (uint32_t)wk_operator_of(r)->node_id,
+                                     &(wkim_error){0}) != WKIM_EEXIST)
+        return NULL;
+    *status = 409;
+    return wk_doc_error("backup_exists", "this node already has a backup with that name");
+}
+
+void wk_api_backup_start(struct wk_req *r)
+{
+    if (backup_read_folder(r))
+        wk_respond_unless(r, WK_WORK_FILES, backup_refuse_taken, backup_start_now);
+}
+
+/* It outlives its request. */
+struct verification {
+    struct wk_work work;
+    wkim_error error;
+    char folder[PATH_MAX];
+};
+
+static void backup_verify_run(struct wk_work *w)
+{
+    struct verification *v = (struct verification *)w;
+    const struct wk_http *h = w->thread->http;
+
+    (void)wk_shelf_verify(v->folder, h->node->cfg, &h->ops->stopping, &v->error);
+}
+
+static void backup_verify_drop(struct wk_work *w)
+{
+    wk_free(w);
+}
+
+static void backup_verify_done(struct wk_work *w)
+{
+    struct wk_operator_verification *last = &w->thread->http->ops->verification;
+
+    last->is_running = false;
+    last->error = ((struct verification *)w)->error;
+    wk_free(w);
+}
+
+static void backup_verify_now(struct wk_req *r)
+{
+    struct wk_operator_verification *last = &wk_operator_of(r)->verification;
+
+    if (last->is_running) {
+        wk_respond_error(r, 409, "verification_running", "this node is already verifying a backup");
+        return;
+    }
+    struct verification *v = wk_calloc(1, sizeof(*v));
+
+    if (!v) {
+        wk_answer_code(r, WKIM_ENOMEM, NULL);
+        return;
+    }
+    v->work = (struct wk_work){.thread = r->thread, .run = backup_verify_run,
+                               .done = backup_verify_done, .drop = backup_verify_drop};
+    (void)snprintf(v->folder, sizeof(v->folder), "%s", (const char *)r->state);
+    *last = (struct wk_operator_verification){.is_running = true};
+    (void)snprintf(last->name, sizeof(last->name), "%s", strrchr(r->state, '/') + 1);
+    /* It can take hours, and this kind has threads to spare. */
+    (void)wk_work_add(&r->thread->http->workers, WK_WORK_TRANSFER, &v->work);
+    wk_respond(r, 202, json_pack("{s:s}", "verifying", last->name));
+}
+
+static json_t *backup_refuse_absent(void *request, int *status)
+{
+    const struct wk_req *r = request;
+
+    if (wk_backup_is_in(r->state))
+        return NULL;
+    *status = 404;
+    return wk_doc_error("not_found", "this node has no backup with that name");
+}
+
+void wk_api_backup_verify(struct wk_req *r)
+{
+    if (backup_read_folder(r))
+        wk_respond_unless(r, WK_WORK_FILES, backup_refuse_absent, backup_verify_now);
+}
+
 struct listing {
     const char *dir;
     wkim_backup_status status;
     struct wk_operator_backup last;
+    struct wk_operator_verification verification;
 };
 
-/* Inserts the backup in the folder `name`, if there is one, keeping the newest first. */
-static void backup_list_one(json_t *items, const char *dir, const char *name)
+static json_t *backup_failure(const char *name, const char *error)
 {
-    char path[PATH_MAX];
-    wkim_error why = {0};
-    wkim_backup found;
-    struct stat st;
-    size_t at = 0;
-
-    (void)snprintf(path, sizeof(path), "%s/%s", dir, name);
-    if (!wk_backup_is_in(path))
-        return;
-    const bool complete = wk_backup_skim(path, &found, &why) == WKIM_OK;
-    json_int_t ms = (json_int_t)found.unix_ms;
-
-    if (!ms && stat(path, &st) == 0)
-        ms = (json_int_t)st.st_mtime * 1000;
-    while (at < json_array_size(items) && wk_doc_int(json_array_get(items, at), "time_ms") > ms)
-        at++;
-    json_array_insert_new(items, at,
-                          json_pack("{s:o, s:I, s:I, s:b, s:o*}", "name",
-                                    wk_doc_text(wk_text_slice(name)), "time_ms", ms, "bytes",
-                                    (json_int_t)found.bytes, "complete", complete, "problem",
-                                    complete ? NULL : wk_doc_text(wk_text_slice(why.text))));
+    if (!*error)
+        return NULL;
+    return json_pack("{s:s, s:o}", "name", name, "error", wk_doc_text(wk_text_slice(error)));
 }
 
 static json_t *backup_list(void *arg, int *status)
 {
     const struct listing *l = arg;
-    DIR *dir = opendir(l->dir);
-    int error = dir || errno == ENOENT ? 0 : errno;
-    json_t *failed = NULL, *items = json_array();
+    const struct wk_operator_verification *v = &l->verification;
+    json_t *items = wk_shelf_list(l->dir);
 
-    for (const struct dirent *e; dir && (e = wk_folder_next(dir, &error));)
-        if (e->d_name[0] != '.')
-            backup_list_one(items, l->dir, e->d_name);
-    if (dir)
-        (void)closedir(dir);
-    if (error) {
-        json_decref(items);
+    if (!items) {
         *status = 503;
         return wk_doc_error("unreadable", "backup.dir cannot be read");
     }
-    if (*l->last.error)
-        failed = json_pack("{s:s, s:o}", "name", l->last.name, "error",
-                           wk_doc_text(wk_text_slice(l->last.error)));
-    return json_pack("{s:o, s:o, s:s*, s:o*, s:o}", "dir", wk_doc_text(wk_text_slice(l->dir)),
-                     "items", items, "running", l->last.queue ? l->last.name : NULL, "failed",
-                     failed, "progress", backup_status_json(l->status));
+    return json_pack("{s:o, s:o, s:s*, s:o*, s:o, s:s*, s:o*}", "dir",
+                     wk_doc_text(wk_text_slice(l->dir)), "items", items, "running",
+                     l->last.queue ? l->last.name : NULL, "failed",
+                     backup_failure(l->last.name, l->last.error), "progress",
+                     backup_status_json(l->status), "verifying", v->is_running ? v->name : NULL,
+                     "not_verified", backup_failure(v->name, v->error.text));
 }
 
 void wk_api_backup_list(struct wk_req *r)
@@ -245,6 +306,7 @@ void wk_api_backup_list(struct wk_req *r)
         wk_answer_code(r, WKIM_ENOMEM, NULL);
         return;
     }
-    *l = (struct listing){wk_req_options(r)->backup_dir, backup_status_of(r), *backup_poll(r)};
+    *l = (struct listing){wk_req_options(r)->backup_dir, backup_status_of(r), *backup_poll(r),
+                          wk_operator_of(r)->verification};
     wk_respond_later(r, WK_WORK_FILES, backup_list, l);
 }

@@ -7,6 +7,7 @@
 #include "http/manager/audit.h"
 #include "http/manager/steps.h"
 #include "http/metrics/history.h"
+#include "node/settings/compare.h"
 #include "outbound/dead_body.h"
 #include "outbound/out.h"
 #include "http/route.h"
@@ -83,6 +84,8 @@ void wk_api_webhooks(struct wk_req *r)
     wk_history_now(r->thread->http->history, 0, values);
     wk_jsonbuf_member_u64(&b, "lag_ms", (uint64_t)values[WK_VALUE_webhook_lag_ms]);
     wk_jsonbuf_member_u64(&b, "pending", (uint64_t)values[WK_VALUE_webhook_pending]);
+    if (wk_compare_webhooks_are_paused(wk_req_node(r)))
+        wk_jsonbuf_lit(&b, ",\"paused\":true");
     if (*v.last_error) {
         wk_jsonbuf_member_cstr(&b, "last_error", v.last_error);
         wk_jsonbuf_member_u64(&b, "last_error_at", v.last_error_s);

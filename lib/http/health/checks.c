@@ -18,6 +18,7 @@
 #include "node/peers/replication.h"
 #include "node/backup/restore.h"
 #include "node/files/store.h"
+#include "node/settings/compare.h"
 #include "node/settings/unfilled.h"
 #include "plugin/plugin.h"
 
@@ -426,7 +427,8 @@ static void checks_figures(const wkim_node *own, const json_t *report, long long
     if (files > FILES_HIGH_PERCENT)
         wk_problem_add(list, WK_PROBLEM_FILES_LOW, id, files,
                        "node %lld uses %lld%% of its open-file limit", id, files);
-    if (lag > WEBHOOK_LAG_S)
+    /* Paused webhooks are a problem of their own, and no fault of the back-end. */
+    if (lag > WEBHOOK_LAG_S && !wk_compare_webhooks_are_paused(own))
         wk_problem_add(list, WK_PROBLEM_WEBHOOK_LAG, id, lag,
                        "the webhooks of node %lld are %lld s behind", id, lag);
     if (dead > 0)

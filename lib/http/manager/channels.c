@@ -40,7 +40,7 @@ void wk_manager_channels(struct wk_req *r)
 
     if (!page || !wk_param_channel_query(r, &query))
         return;
-    if (query.channel_type)
+    if (query.channel_type || query.channel_id.n)
         query.options |= WKIM_SEARCH_IMPLICIT;
     wk_page_search(page, &query, wk_page_answer_items);
 }

@@ -35,13 +35,19 @@ int wk_operator_start(struct wk_http *h, const wkim_config *cfg)
     o->prometheus_url = wk_strdup(wkim_config_get(cfg, "trace.prometheusApiUrl"));
     o->settings = json_object();
     o->monitor = wk_monitor_new(h, cfg, wk_monitor_gather);
-    o->copies = wk_copies_new(h, (uint16_t)o->node_id);
+    o->copies = wk_copies_new(h, (uint16_t)o->node_id, wkim_config_get(cfg, "rootDir"));
     if (!o->data_dir || !o->prometheus_url || !o->settings || !o->monitor || !o->copies)
         return WKIM_ENOMEM;
     h->middleware = &middleware;
     wk_node_relay_serve(h->node, WK_RELAY_HTTP, wk_relayed_arrive, h);
     wk_node_relay_serve(h->node, WK_RELAY_VERDICT, wk_relayed_verdict, h);
     return wk_operator_settings_update(h, cfg, NULL);
+}
+
+void wk_operator_stop(struct wk_http *h)
+{
+    if (h->ops)
+        h->ops->stopping = true;
 }
 
 void wk_operator_free(struct wk_http *h)

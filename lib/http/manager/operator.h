@@ -18,10 +18,18 @@ struct wk_operator {
         wkim_queue *queue; /* NULL unless a backup is running */
         char name[WK_BACKUP_NAME_MAX + 1], error[200];
     } backup;
+    struct wk_operator_verification {
+        bool is_running;
+        char name[WK_BACKUP_NAME_MAX + 1];
+        wkim_error error; /* why the last one has left no result */
+    } verification;
+    _Atomic bool stopping; /* Long work on the workers ends when this is set. */
 };
 
 /* Call before the threads run.  After a failure, wk_operator_free is still needed. */
 int wk_operator_start(struct wk_http *h, const wkim_config *cfg);
+/* Call before the workers are stopped. */
+void wk_operator_stop(struct wk_http *h);
 /* Call when the threads and workers have ended, before their event bases are freed. */
 void wk_operator_free(struct wk_http *h);
 /* series.c: completes the relayed answers of /series with the copies of nodes that gave none. */

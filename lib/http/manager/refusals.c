@@ -1,100 +1,188 @@
 /* Why a user cannot write: /manager/v1/refusals and /manager/v1/channel/blocks.
  *
  * A refused send is not stored.  The node of the sender's connection keeps it in a ring of a fixed
- * size, so every node is asked, and the answer says how far back it reaches. */
+ * size, so every node is asked, and the answer says how far back it reaches.
+ *
+ * Refusals have no ids.  They are listed by time, then by node, then in the order of the ring.  So
+ * a cursor is a time, and the number of refusals of that millisecond that earlier pages had. */
 #include "http/manager/page.h"
 
 #include "base/buf.h"
+#include "base/cursor.h"
 #include "http/manager/relay.h"
 #include "node/support/support.h"
 
 #include <wkim/directory.h>
 #include <wkim/id.h>
 
-/* False: the request has been answered. */
-static bool refusals_read_query(struct wk_req *r, uint32_t *limit)
-{
-    wkim_slice cursor;
+struct refusal_query {
+    wkim_search_query filter;
+    wkim_slice peer; /* The sender names a direct chat by this user. */
+    uint64_t until_ms;
+    uint32_t skip;
+};
 
-    return wk_param_paging(r, limit, &cursor);
+/* False: the request has been answered. */
+static bool refusals_read_query(struct wk_req *r, struct refusal_query *q)
+{
+    wkim_channel_id pair;
+
+    *q = (struct refusal_query){ .until_ms = INT64_MAX };
+    if (!wk_param_message_query(r, &q->filter))
+        return false;
+    wkim_channel_id_read(&pair, WKIM_CHANNEL_PERSON, q->filter.channel_id);
+    q->peer = wkim_channel_id_peer(&pair, q->filter.uid);
+    if (!q->filter.cursor.n)
+        return true;
+    struct wk_cursor in = wk_cursor(q->filter.cursor);
+
+    q->until_ms = wk_cursor_u64(&in);
+    q->skip = wk_cursor_u32(&in);
+    if (!in.bad && !wk_cursor_left(&in))
+        return true;
+    wk_page_refuse(r, 400, "cursor does not belong to this list");
+    return false;
+}
+
+static uint64_t refusals_time_of(const json_t *item)
+{
+    return (uint64_t)wk_doc_int(item, "at_ms");
+}
+
+static bool refusals_match(const struct refusal_query *q, const json_t *item)
+{
+    const wkim_search_query *f = &q->filter;
+    const wkim_slice channel = wk_json_member(item, "channel_id");
+    const json_int_t type = wk_doc_int(item, "channel_type");
+    const bool is_to_peer =
+        type == WKIM_CHANNEL_PERSON && q->peer.n && wk_slice_eq(channel, q->peer);
+
+    return (!f->channel_id.n || is_to_peer || wk_slice_eq(channel, f->channel_id)) &&
+           (!f->channel_type || type == f->channel_type) &&
+           (!f->message_id || wk_doc_int(item, "message_id") == f->message_id) &&
+           (!f->client_msg_no.n ||
+            wk_doc_int(item, "client_msg_no_hash") == wk_support_hash(f->client_msg_no)) &&
+           refusals_time_of(item) >= f->since_ms &&
+           (!f->until_ms || refusals_time_of(item) <= f->until_ms);
+}
+
+/* Adds those of a node's items, which are oldest first, that can be on this page or begin the next.
+ * `newest` stays sorted, with the newest first.  Returns how many match the filters. */
+static json_int_t refusals_select(const struct refusal_query *q, const json_t *items,
+                                  json_t *newest)
+{
+    const size_t wanted = (size_t)q->skip + q->filter.limit + 1;
+    json_int_t matches = 0;
+
+    for (size_t i = json_array_size(items); i-- > 0;) {
+        json_t *item = json_array_get(items, i);
+        size_t at = json_array_size(newest);
+
+        if (!refusals_match(q, item))
+            continue;
+        matches++;
+        if (refusals_time_of(item) > q->until_ms)
+            continue;
+        while (at && refusals_time_of(json_array_get(newest, at - 1)) < refusals_time_of(item))
+            at--;
+        json_array_insert(newest, at, item);
+        json_array_remove(newest, wanted);
+    }
+    return matches;
 }
 
 void wk_manager_refusals_node(struct wk_req *r)
 {
     struct wk_buf json = WK_BUF_INIT;
-    uint32_t limit;
+    struct refusal_query q;
 
-    if (!refusals_read_query(r, &limit))
+    if (!refusals_read_query(r, &q))
         return;
-    wk_support_refusals(wk_req_node(r), wk_req_query(r, "from_uid"), limit, &json);
-    wk_respond(r, 200, json.oom ? NULL : wk_json_load(wk_buf_slice(&json), JSON_ALLOW_NUL, NULL));
+    wk_support_refusals(wk_req_node(r), q.filter.uid, UINT32_MAX, &json);
+    json_t *all = json.oom ? NULL : wk_json_load(wk_buf_slice(&json), JSON_ALLOW_NUL, NULL);
+    json_t *newest = json_array(), *items = json_array();
+    const json_int_t total = refusals_select(&q, json_object_get(all, "items"), newest);
+
+    for (size_t i = json_array_size(newest); i-- > 0;)
+        json_array_append(items, json_array_get(newest, i));
+    json_object_set_new(all, "items", items);
+    json_object_set_new(all, "total", json_integer(total));
+    wk_respond(r, 200, all);
+    json_decref(newest);
     wk_buf_fini(&json);
 }
 
-static json_t *refusals_items_of(const json_t *node)
+/* Takes the page from `newest`, and sets the cursor if an item follows it. */
+static bool refusals_fill(struct wk_page *page, const struct refusal_query *q, const json_t *newest)
 {
-    return json_object_get(json_object_get(node, "body"), "items");
-}
+    struct wk_buf cursor = WK_BUF_INIT;
+    uint64_t last_ms = q->until_ms;
+    uint32_t of_last_ms = 0;
+    size_t i = 0;
 
-static json_t *refusals_last_of(const json_t *node)
-{
-    const json_t *items = refusals_items_of(node);
+    for (; i < json_array_size(newest) && json_array_size(page->rows) < q->filter.limit; i++) {
+        json_t *item = json_array_get(newest, i);
 
-    return json_array_get(items, json_array_size(items) - 1);
-}
-
-/* The node whose last item is the newest, or NULL if none has items left. */
-static json_t *refusals_newest_node(const json_t *nodes)
-{
-    json_t *newest = NULL;
-
-    for (size_t i = 0; i < json_array_size(nodes); i++) {
-        json_t *node = json_array_get(nodes, i);
-        const json_t *item = refusals_last_of(node);
-
-        if (item &&
-            (!newest || wk_doc_int(item, "at_ms") > wk_doc_int(refusals_last_of(newest), "at_ms")))
-            newest = node;
+        of_last_ms = refusals_time_of(item) == last_ms ? of_last_ms + 1 : 1;
+        last_ms = refusals_time_of(item);
+        if (last_ms == q->until_ms && of_last_ms <= q->skip)
+            continue;
+        /* The manager API gives message ids as strings. */
+        json_object_set_new(item, "message_id",
+                            json_sprintf("%lld", wk_doc_int(item, "message_id")));
+        json_object_del(item, "client_msg_no_hash");
+        if (!wk_page_add(page, json_incref(item)))
+            return false;
     }
-    return newest;
+    if (i < json_array_size(newest)) {
+        wk_buf_u64(&cursor, last_ms);
+        wk_buf_u32(&cursor, of_last_ms);
+    }
+    if (cursor.oom)
+        wk_answer_code(page->req, WKIM_ENOMEM, NULL);
+    const bool ok = !cursor.oom && wk_page_set_cursor(page, wk_buf_slice(&cursor));
+
+    wk_buf_fini(&cursor);
+    return ok;
 }
 
 static void refusals_merge(struct wk_req *r, json_t *nodes)
 {
     json_int_t total = 0, since_ms = 0;
-    uint32_t limit;
+    struct refusal_query q;
 
-    if (!refusals_read_query(r, &limit))
+    if (!refusals_read_query(r, &q))
         return;
-    for (size_t i = 0; i < json_array_size(nodes); i++) {
-        const json_t *body = json_object_get(json_array_get(nodes, i), "body");
+    /* The relay has r->state. */
+    struct wk_page page = { .req = r, .rows = json_array(), .response = json_object() };
+    json_t *newest = json_array();
 
+    for (size_t i = 0; i < json_array_size(nodes); i++) {
+        const json_t *node = json_array_get(nodes, i), *body = json_object_get(node, "body");
+        const json_t *items = json_object_get(body, "items");
+
+        for (size_t k = 0; k < json_array_size(items); k++)
+            json_object_set(json_array_get(items, k), "node_id", json_object_get(node, "node_id"));
+        (void)refusals_select(&q, items, newest);
         total += wk_doc_int(body, "total");
         if (wk_doc_int(body, "known_since_ms") > since_ms)
             since_ms = wk_doc_int(body, "known_since_ms");
     }
-    json_t *items = json_array();
-
-    for (json_t *node; json_array_size(items) < limit && (node = refusals_newest_node(nodes));) {
-        json_t *item = refusals_last_of(node), *own = refusals_items_of(node);
-
-        /* The manager API gives message ids as strings. */
-        json_object_set_new(item, "message_id",
-                            json_sprintf("%lld", wk_doc_int(item, "message_id")));
-        json_object_set(item, "node_id", json_object_get(node, "node_id"));
-        json_array_append(items, item);
-        json_array_remove(own, json_array_size(own) - 1);
-    }
-    wk_respond(r, 200,
-               json_pack("{s:o, s:I, s:I, s:o}", "items", items, "total", total, "known_since_ms",
-                         since_ms, "unreachable", wk_relay_unreachable(nodes)));
+    json_object_update_new(page.response,
+                           json_pack("{s:I, s:I, s:o}", "total", total, "known_since_ms", since_ms,
+                                     "unreachable", wk_relay_unreachable(nodes)));
+    if (refusals_fill(&page, &q, newest))
+        wk_page_answer_items(&page);
+    json_decref(newest);
+    json_decref(page.rows);
+    json_decref(page.response);
 }
 
 void wk_manager_refusals(struct wk_req *r)
 {
-    uint32_t limit;
+    struct refusal_query q;
 
-    if (refusals_read_query(r, &limit))
+    if (refusals_read_query(r, &q))
         wk_relay_gather(r, "/manager/v1/refusals/node", refusals_merge);
 }
 

@@ -45,6 +45,7 @@ struct later {
     void *arg;
     json_t *answer;
     int status;
+    void (*otherwise)(struct wk_req *r);
 };
 
 static void respond_run(struct wk_work *w)
@@ -59,7 +60,10 @@ static void respond_done(struct wk_work *w)
     struct later *l = (struct later *)w;
 
     l->r->calls--;
-    wk_respond(l->r, l->status, l->answer);
+    if (!l->otherwise || l->status != 200)
+        wk_respond(l->r, l->status, l->answer);
+    else if (!l->r->answered)
+        l->otherwise(l->r);
     wk_req_settle(l->r);
 }
 
@@ -68,8 +72,9 @@ static void respond_drop(struct wk_work *w)
     json_decref(((struct later *)w)->answer);
 }
 
-void wk_respond_later(struct wk_req *r, enum wk_work_kind kind,
-                      json_t *(*make)(void *arg, int *status), void *arg)
+static void respond_on_worker(struct wk_req *r, enum wk_work_kind kind,
+                              json_t *(*make)(void *arg, int *status), void *arg,
+                              void (*otherwise)(struct wk_req *r))
 {
     struct later *l = wk_req_alloc(r, sizeof(*l));
     const struct wk_work work = {
@@ -77,9 +82,21 @@ void wk_respond_later(struct wk_req *r, enum wk_work_kind kind,
     };
 
     if (l)
-        *l = (struct later){ work, r, make, arg, NULL, 200 };
+        *l = (struct later){ work, r, make, arg, NULL, 200, otherwise };
     if (l && wk_work_add(&r->thread->http->workers, kind, &l->work))
         r->calls++;
     else
         wk_answer_code(r, l ? WKIM_EBUSY : WKIM_ENOMEM, NULL);
+}
+
+void wk_respond_later(struct wk_req *r, enum wk_work_kind kind,
+                      json_t *(*make)(void *arg, int *status), void *arg)
+{
+    respond_on_worker(r, kind, make, arg, NULL);
+}
+
+void wk_respond_unless(struct wk_req *r, enum wk_work_kind kind,
+                       json_t *(*refuse)(void *r, int *status), void (*go_on)(struct wk_req *r))
+{
+    respond_on_worker(r, kind, refuse, r, go_on);
 }

@@ -15,6 +15,10 @@ void wk_respond_error(struct wk_req *r, int status, const char *code, const char
  * of the request. */
 void wk_respond_later(struct wk_req *r, enum wk_work_kind kind,
                       json_t *(*make)(void *arg, int *status), void *arg);
+/* Runs `refuse` on a worker.  It sets *status and returns the answer, or it returns NULL, and then
+ * `go_on` runs on the request's thread. */
+void wk_respond_unless(struct wk_req *r, enum wk_work_kind kind,
+                       json_t *(*refuse)(void *r, int *status), void (*go_on)(struct wk_req *r));
 /* params.c.  *out stays if the query parameter is absent or 0.  False: answered with 400. */
 bool wk_respond_number(struct wk_req *r, const char *name, uint64_t max, uint64_t *out);
 

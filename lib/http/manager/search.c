@@ -14,6 +14,7 @@ void wk_manager_messages(struct wk_req *r)
 
     if (!page || !wk_param_message_query(r, &query) || !wk_param_number(r, "reveal", 1, &reveal))
         return;
+    query.options |= WKIM_SEARCH_IMPLICIT;
     if (reveal)
         query.options |= WKIM_SEARCH_SECRETS;
     query.text = wk_req_query(r, "text");

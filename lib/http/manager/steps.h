@@ -8,6 +8,14 @@
 /* users.c: adds conn_count and online_device_count to rows of users or devices. */
 void wk_step_count_online(struct wk_page *page, wk_page_step *next);
 
+/* account.c: adds these members to rows that have a uid:
+ *   banned, send_banned, allow_stranger, who_may_write
+ *   known      The user list has the uid, or it has a profile or a connection.
+ *   signed_up  It has a token, a profile or a sign-in.  This is left out if the server cannot
+ *              tell, because it records no such sign-ins, or lists the uid for its ban anyway.
+ * A row whose slot does not answer gets the error code as `failed`, and the request goes on. */
+void wk_step_accounts(struct wk_page *page, wk_page_step *next);
+
 /* channels.c: changes some flags of a channel.  page->own is the change. */
 struct wk_flag_change {
     wkim_slice channel_id;

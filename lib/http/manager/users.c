@@ -6,7 +6,6 @@
 
 #include <wkim/conversation.h>
 #include <wkim/id.h>
-#include <wkim/profile.h>
 #include <wkim/user.h>
 
 static void users_online_received(struct wk_http_call *c, const wkim_reply *reply)
@@ -69,105 +68,59 @@ static bool users_check_uid(struct wk_req *r, wkim_slice uid)
     return false;
 }
 
-/* Each step below adds to page->response.  `known` becomes true with any sign that the uid is in
- * use, because a user needs no row of any one kind. */
-static void users_note_known(struct wk_page *page, bool sign)
+static void users_conversations_found(struct wk_page *page)
 {
-    if (sign)
+    if (json_array_size(page->rows))
         json_object_set_new(page->response, "known", json_true());
-}
-
-static void users_answer_one(struct wk_page *page)
-{
-    users_note_known(page, json_array_size(page->rows) != 0);
     json_object_del(page->response, "next_cursor");
     wk_respond(page->req, 200, json_incref(page->response));
 }
 
-static void users_look_for_sign(struct wk_page *page, enum wkim_search_kind kind,
-                                wk_page_step *next)
+static void users_account_read(struct wk_page *page)
 {
-    const wkim_search_query query = {
-        .size = sizeof(query), .kind = kind, .limit = 1, .uid = wk_req_query(page->req, "uid")
-    };
+    struct wk_req *r = page->req;
+    json_t *account = json_array_get(page->rows, 0);
+    const wkim_search_query conversations = { .size = sizeof(conversations),
+                                              .kind = WKIM_SEARCH_CONVERSATIONS,
+                                              .limit = 1,
+                                              .uid = wk_req_query(r, "uid") };
 
-    if (json_is_true(json_object_get(page->response, "known")))
-        users_answer_one(page);
-    else
-        wk_page_search(page, &query, next);
-}
-
-static void users_listing_found(struct wk_page *page)
-{
-    users_note_known(page, json_array_size(page->rows) != 0);
-    users_look_for_sign(page, WKIM_SEARCH_CONVERSATIONS, users_answer_one);
-}
-
-static void users_connections_received(struct wk_http_call *c, const wkim_reply *reply)
-{
-    struct wk_page *page = c->req->state;
-
-    if (wk_answer_failed(c, reply))
+    if (wk_doc_int(account, "failed")) {
+        wk_answer_code(r, (int)wk_doc_int(account, "failed"), NULL);
         return;
-    users_note_known(page, wkim_reply_device(reply, 0) != NULL);
-    users_look_for_sign(page, WKIM_SEARCH_USERS, users_listing_found);
-}
-
-static void users_profile_received(struct wk_http_call *c, const wkim_reply *reply)
-{
-    struct wk_req *r = c->req;
-    struct wk_page *page = r->state;
-    const wkim_slice uid = wk_req_query(r, "uid");
-
-    if (wk_answer_failed(c, reply))
-        return;
-    const wkim_profile *p = wkim_reply_profile(reply, 0);
-
-    json_object_set_new(page->response, "who_may_write",
-                        json_string(p->known_only ? "known" : "everyone"));
-    users_note_known(page, p->name.n || p->avatar.n || p->extra.n || p->known_only);
-    wk_page_call(r, users_connections_received,
-                 wkim_user_online(wk_req_node(r), &uid, 1, wk_req_queue(r), WKIM_TAG(c)));
-}
-
-/* A user's ban flags are those of the person channel with their uid. */
-static void users_flags_received(struct wk_http_call *c, const wkim_reply *reply)
-{
-    struct wk_req *r = c->req;
-    struct wk_page *page = r->state;
-    const wkim_profile wanted = { .size = sizeof(wanted), .uid = wk_req_query(r, "uid") };
-    const wkim_channel_info *info = wkim_reply_channel_info(reply);
-    const uint32_t flags = info ? info->flags : 0;
-
-    if ((wkim_reply_code(reply) != WKIM_ENOTFOUND && wk_answer_failed(c, reply)) ||
-        !wk_req_cluster(r))
+    }
+    if (!wk_req_cluster(r))
         return;
     const json_int_t slots = r->cluster->slot_count;
     const struct wk_support_rules rules = wk_support_rules(wk_req_node(r));
-    json_t *user =
-        json_pack("{s:o, s:I, s:b, s:b, s:b, s:b, s:b, s:b, s:o}", "uid", wk_doc_text(wanted.uid),
-                  "slot", slots ? wk_crc32_ieee(wanted.uid) % slots : 0, "known",
-                  json_array_size(page->rows) != 0, "banned", (flags & WKIM_CHANNEL_FLAG_BAN) != 0,
-                  "send_banned", (flags & WKIM_CHANNEL_FLAG_SEND_BAN) != 0, "allowlist_only",
-                  rules.allowlist_only && !(flags & WKIM_CHANNEL_FLAG_ALLOW_STRANGER),
-                  "lists_in_data_source", rules.lists_in_data_source, "erasure_keeps_reports",
-                  rules.erasure_keeps_reports, "devices", json_copy(page->rows));
+    const bool allows_strangers = json_is_true(json_object_get(account, "allow_stranger"));
+    json_t *more = json_pack(
+        "{s:I, s:b, s:b, s:b}", "slot", slots ? wk_crc32_ieee(conversations.uid) % slots : 0,
+        "allowlist_only", rules.allowlist_only && !allows_strangers, "lists_in_data_source",
+        rules.lists_in_data_source, "erasure_keeps_reports", rules.erasure_keeps_reports);
 
-    if (json_object_update_new(page->response, user) != 0)
+    json_object_del(account, "allow_stranger");
+    if (json_object_update_new(page->response, more) != 0 ||
+        json_object_update(page->response, account) != 0) {
         wk_answer_code(r, WKIM_ENOMEM, NULL);
-    else
-        wk_page_call(r, users_profile_received,
-                     wkim_profiles_get(wk_req_node(r), WK_LIT(""), &wanted, 1, wk_req_queue(r),
-                                       WKIM_TAG(c)));
+    } else if (json_is_true(json_object_get(account, "known"))) {
+        users_conversations_found(page);
+    } else {
+        wk_page_search(page, &conversations, users_conversations_found);
+    }
 }
 
 static void users_devices_found(struct wk_page *page)
 {
-    struct wk_req *r = page->req;
+    const wkim_slice uid = wk_req_query(page->req, "uid");
 
-    wk_page_call(r, users_flags_received,
-                 wkim_channel_get(wk_req_node(r), wk_req_query(r, "uid"), WKIM_CHANNEL_PERSON,
-                                  wk_req_queue(r), WKIM_TAG(&r->call)));
+    if (json_object_set_new(page->response, "devices", json_copy(page->rows)) != 0) {
+        wk_answer_code(page->req, WKIM_ENOMEM, NULL);
+        return;
+    }
+    json_array_clear(page->rows);
+    if (wk_page_add(page, json_pack("{s:o}", "uid", wk_doc_text(uid))))
+        wk_step_accounts(page, users_account_read);
 }
 
 void wk_manager_user(struct wk_req *r)

@@ -1,15 +1,15 @@
 /* Each node sends its new points to all others.  A node that has just
- * started gets their whole day, and the copies that it cannot get from their source.
+ * started gets their whole day, and the copies that it cannot get from their source.  It begins
+ * with the day that it has saved itself (day_file.c), because all nodes may have restarted.
  *
  * Message: u16 sender, u64 its start time, u16 node described, u8 values per point, then repeated
- * u8 tier, u64 time, values (IEEE 754 doubles as u64, in the order of values.def). */
+ * points (history.h). */
 #include "http/metrics/copies.h"
-
-#include <math.h>
 
 #include "base/clock.h"
 #include "base/cursor.h"
 #include "base/mem.h"
+#include "http/metrics/day_file.h"
 #include "node/cluster.h"
 #include "node/peers/relay.h"
 
@@ -25,6 +25,7 @@ struct peer {
 struct wk_copies {
     struct wk_http *http;
     struct event *timer;
+    struct wk_day_file *file;
     uint16_t self;
     uint64_t sent_s;
     struct peer peers[WK_NODE_ID_MAX + 1];
@@ -41,7 +42,6 @@ static void copies_send(const struct wk_copies *c, uint16_t to, uint16_t about,
                         const struct wk_day *day, uint64_t after_s)
 {
     struct wk_buf b = WK_BUF_INIT;
-    uint64_t bits[WK_VALUES];
 
     wk_buf_u16(&b, c->self);
     wk_buf_u64(&b, c->http->start_ms);
@@ -50,13 +50,8 @@ static void copies_send(const struct wk_copies *c, uint16_t to, uint16_t about,
     for (uint8_t t = 0; t < WK_HISTORY_TIERS; t++) {
         for (const struct wk_point *p = day->points[t]; p < day->points[t] + WK_HISTORY_POINTS;
              p++) {
-            if (p->at_s <= after_s)
-                continue;
-            wk_buf_u8(&b, t);
-            wk_buf_u64(&b, p->at_s);
-            memcpy(bits, p->values, sizeof(bits));
-            for (int k = 0; k < WK_VALUES; k++)
-                wk_buf_u64(&b, bits[k]);
+            if (p->at_s > after_s)
+                wk_point_put(&b, t, p);
         }
     }
     if (!b.oom)
@@ -84,6 +79,7 @@ static void copies_tick(evutil_socket_t fd, short what, void *arg)
 
     (void)fd;
     (void)what;
+    wk_day_file_save(c->file, wk_history_day(c->http->history), now_s);
     if (!newest || newest->at_s == c->sent_s || wk_node_status(c->http->node, &s) != WKIM_OK)
         return;
     c->sent_s = newest->at_s;
@@ -101,26 +97,10 @@ static void copies_tick(evutil_socket_t fd, short what, void *arg)
 
 static void copies_read_point(struct peer *about, struct wk_cursor *in, int values)
 {
-    const uint8_t tier = wk_cursor_u8(in);
-    struct wk_point p = { .at_s = wk_cursor_u64(in) };
+    const uint64_t at_s = wk_day_read_point(about->day, in, values);
 
-    for (int k = 0; k < values; k++) {
-        const uint64_t bits = wk_cursor_u64(in);
-        double value;
-
-        memcpy(&value, &bits, sizeof(value));
-        if (k < WK_VALUES && isfinite(value))
-            p.values[k] = value;
-    }
-    if (in->bad || tier >= WK_HISTORY_TIERS)
-        return;
-    struct wk_point *kept =
-        &about->day->points[tier][p.at_s / wk_history_steps_s[tier] % WK_HISTORY_POINTS];
-
-    if (p.at_s / wk_history_steps_s[tier] > kept->at_s / wk_history_steps_s[tier])
-        *kept = p;
-    if (p.at_s > about->newest_s)
-        about->newest_s = p.at_s;
+    if (at_s > about->newest_s)
+        about->newest_s = at_s;
 }
 
 static void copies_store(struct wk_work *w)
@@ -173,7 +153,7 @@ const struct wk_day *wk_copies_day(const struct wk_copies *c, uint64_t node)
     return node <= WK_NODE_ID_MAX ? c->peers[node].day : NULL;
 }
 
-struct wk_copies *wk_copies_new(struct wk_http *h, uint16_t self)
+struct wk_copies *wk_copies_new(struct wk_http *h, uint16_t self, const char *root_dir)
 {
     static const struct timeval every = { TICK_S, 0 };
     struct wk_copies *c = wk_calloc(1, sizeof(*c));
@@ -183,10 +163,13 @@ struct wk_copies *wk_copies_new(struct wk_http *h, uint16_t self)
     c->http = h;
     c->self = self;
     c->timer = event_new(h->threads[0].base, -1, EV_PERSIST, copies_tick, c);
-    if (!c->timer || event_add(c->timer, &every) != 0) {
+    c->file = wk_day_file_new(h, root_dir, self);
+    if (!c->file || !c->timer || event_add(c->timer, &every) != 0) {
         wk_copies_free(c);
         return NULL;
     }
+    if (self <= WK_NODE_ID_MAX)
+        c->peers[self].day = wk_day_file_load(c->file, &c->peers[self].newest_s);
     wk_node_relay_serve(h->node, WK_RELAY_HISTORY, copies_arrive, c);
     return c;
 }
@@ -200,5 +183,6 @@ void wk_copies_free(struct wk_copies *c)
         event_free(c->timer);
     for (size_t i = 0; i <= WK_NODE_ID_MAX; i++)
         wk_free(c->peers[i].day);
+    wk_day_file_free(c->file);
     wk_free(c);
 }

@@ -4,7 +4,9 @@
 #include <stdio.h>
 #include <string.h>
 
+#include "base/buf.h"
 #include "base/clock.h"
+#include "base/cursor.h"
 #include "base/mem.h"
 #include "http/metrics/metrics.h"
 
@@ -225,6 +227,40 @@ const struct wk_point *wk_day_point(const struct wk_day *day, int tier, uint64_t
     const struct wk_point *p = &day->points[tier][at_s / step % WK_HISTORY_POINTS];
 
     return p->at_s / step == at_s / step ? p : NULL;
+}
+
+void wk_point_put(struct wk_buf *out, uint8_t tier, const struct wk_point *p)
+{
+    uint64_t bits[WK_VALUES];
+
+    wk_buf_u8(out, tier);
+    wk_buf_u64(out, p->at_s);
+    memcpy(bits, p->values, sizeof(bits));
+    for (int k = 0; k < WK_VALUES; k++)
+        wk_buf_u64(out, bits[k]);
+}
+
+uint64_t wk_day_read_point(struct wk_day *day, struct wk_cursor *in, int values)
+{
+    const uint8_t tier = wk_cursor_u8(in);
+    struct wk_point p = { .at_s = wk_cursor_u64(in) };
+
+    for (int k = 0; k < values; k++) {
+        const uint64_t bits = wk_cursor_u64(in);
+        double value;
+
+        memcpy(&value, &bits, sizeof(value));
+        if (k < WK_VALUES && isfinite(value))
+            p.values[k] = value;
+    }
+    if (in->bad || tier >= WK_HISTORY_TIERS)
+        return 0;
+    const uint64_t step = wk_history_steps_s[tier];
+    struct wk_point *kept = &day->points[tier][p.at_s / step % WK_HISTORY_POINTS];
+
+    if (p.at_s / step > kept->at_s / step)
+        *kept = p;
+    return p.at_s;
 }
 
 struct wk_day *wk_history_day(struct wk_history *s)

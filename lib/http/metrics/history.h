@@ -40,6 +40,14 @@ int wk_history_tier(uint64_t range_s); /* the finest that covers the range */
 /* The point in the step that contains this time, or NULL. */
 const struct wk_point *wk_day_point(const struct wk_day *day, int tier, uint64_t at_s);
 
+/* A point as bytes: u8 tier, u64 time, and its values as IEEE 754 doubles in u64. */
+struct wk_buf;
+struct wk_cursor;
+void wk_point_put(struct wk_buf *out, uint8_t tier, const struct wk_point *p);
+/* Reads one that has so many values, and keeps it unless the day has one for that step or a later
+ * one in its place.  Returns its time, or 0 if the bytes are malformed. */
+uint64_t wk_day_read_point(struct wk_day *day, struct wk_cursor *in, int values);
+
 /* These belong to the first HTTP thread. */
 struct wk_history *wk_history_new(struct wk_http *h); /* NULL: no memory */
 void wk_history_free(struct wk_history *s);

@@ -20,11 +20,13 @@ struct messages {
     uint64_t now_ms;
     bool by_seq;          /* ranks are sequence numbers of one channel */
     bool holes;           /* which has deleted messages */
+    bool by_recipient;    /* the query's channel is a user */
     struct wk_buf answer; /* the streamed text of the message being read */
     struct im_text_filter filter;
     /* The channel being read: */
     struct wk_buf id;
     uint8_t type;
+    wkim_slice peer; /* the recipient's in this direct chat; borrowed from `id` */
     bool skip, bisected;
     uint64_t first_seq; /* older messages are deleted; 0: not read yet */
 };
@@ -123,6 +125,23 @@ static int messages_bisect(struct messages *m, const struct wk_browse_row *row, 
     return messages_seek_below(m, row, high);
 }
 
+/* Notes the other user, if the channel is a direct chat of the recipient. */
+static bool messages_is_wanted_channel(struct messages *m)
+{
+    const wkim_search_query *query = &m->scan->query;
+    wkim_channel_id id;
+
+    m->peer = WK_LIT("");
+    if (query->channel_type && m->type != query->channel_type)
+        return false;
+    if (m->by_recipient) {
+        wkim_channel_id_read(&id, m->type, wk_buf_slice(&m->id));
+        m->peer = wkim_channel_id_peer(&id, query->channel_id);
+    }
+    return m->peer.n || !query->channel_id.n ||
+           wk_slice_eq(wk_buf_slice(&m->id), query->channel_id);
+}
+
 static int messages_enter_channel(struct messages *m, const struct wk_channel_key *channel,
                                   bool buffered)
 {
@@ -139,8 +158,7 @@ static int messages_enter_channel(struct messages *m, const struct wk_channel_ke
     m->type = channel->type;
     m->first_seq = 0;
     m->bisected = false;
-    m->skip = (query->channel_type && channel->type != query->channel_type) ||
-              (query->channel_id.n && !wk_slice_eq(channel->id, query->channel_id));
+    m->skip = !messages_is_wanted_channel(m);
     /* The index of senders leaves out the system account. */
     if (m->skip || !query->uid.n || buffered || wk_slice_eq(query->uid, WK_LIT(WKIM_SYSTEM_UID)))
         return WKIM_OK;
@@ -155,6 +173,7 @@ static bool messages_match(const struct messages *m, const struct wk_record *rec
     const wkim_search_query *query = &m->scan->query;
 
     return (!query->uid.n || wk_slice_eq(record->from_uid, query->uid)) &&
+           (!m->peer.n || wk_slice_eq(record->from_uid, m->peer)) &&
            (!query->message_id || record->message_id == query->message_id) &&
            (!query->client_msg_no.n || wk_slice_eq(record->client_msg_no, query->client_msg_no)) &&
            record->timestamp_ms >= query->since_ms &&
@@ -278,10 +297,13 @@ static int messages_browse_channel(struct messages *m, const struct wk_browse_ra
 
 int im_scan_for_messages(struct im_scan *scan)
 {
+    const bool by_recipient = im_search_is_by_recipient(&scan->query);
     struct messages m = { .scan = scan,
+                          .by_recipient = by_recipient,
                           .filter.query = scan->query.text,
                           .now_ms = im_wall_ms(scan->is->im),
-                          .by_seq = scan->query.channel_id.n && scan->query.channel_type };
+                          .by_seq = scan->query.channel_id.n && scan->query.channel_type &&
+                                    !by_recipient };
     struct wk_browse_range range = im_scan_range(scan, WK_TABLE_MESSAGE);
     int rc;
 

@@ -3,6 +3,7 @@
 #define WK_IM_SEARCH_SEARCH_H
 #include "base/cursor.h"
 #include "cluster/cluster.h"
+#include <wkim/id.h>
 #include <wkim/search.h>
 
 /* The sort key of a result: the highest comes first.  Zero is below every result. */
@@ -19,6 +20,14 @@ static inline bool im_score_below(struct im_score a, struct im_score b)
 static inline uint64_t im_score_rank(const wkim_search_query *query, uint64_t rank)
 {
     return query->options & WKIM_SEARCH_OLDEST_FIRST ? ~rank : rank;
+}
+
+/* Whether the query is for the messages to one user, which lie in many direct chats. */
+static inline bool im_search_is_by_recipient(const wkim_search_query *query)
+{
+    return query->kind == WKIM_SEARCH_MESSAGES && query->options & WKIM_SEARCH_IMPLICIT &&
+           query->channel_type == WKIM_CHANNEL_PERSON &&
+           wkim_uid_check(query->channel_id) == WKIM_ID_FINE;
 }
 
 /* best.c */

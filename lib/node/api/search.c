@@ -201,7 +201,7 @@ static void search_choose_slots(struct search *s, const wkim_search_query *query
     const uint32_t count = wk_cluster_slot_count(s->node->cluster);
     uint32_t only = count;
 
-    if (by_channel && query->channel_id.n)
+    if (by_channel && query->channel_id.n && !im_search_is_by_recipient(query))
         only = im_channel_slot(s->node->cluster, query->channel_type, query->channel_id);
     else if (!by_channel && query->uid.n)
         only = wk_api_slot(s->node, query->uid);
@@ -214,9 +214,10 @@ static int search_prepare(struct search *s, wkim_search_query query)
 {
     struct wk_buf stored_id = WK_BUF_INIT;
 
+    /* A sender and a recipient have only one chat. */
     if (query.channel_id.n)
-        wk_channel_id_put(&stored_id, query.channel_type, query.channel_id, wk_slice(NULL, 0),
-                          false);
+        wk_channel_id_put(&stored_id, query.channel_type, query.channel_id,
+                          im_search_is_by_recipient(&query) ? query.uid : wk_slice(NULL, 0), false);
     query.channel_id = wk_buf_slice(&stored_id);
     query.limit = query.limit ? query.limit : PAGE_DEFAULT;
     query.until_ms = query.until_ms > INT64_MAX ? 0 : query.until_ms;

@@ -284,6 +284,20 @@ static size_t compare_count_conflicts(const wkim_node *n, const struct wk_member
     return count;
 }
 
+static const char *const webhook_addresses[] = { "webhook.httpAddr", "webhook.grpcAddr" };
+#define WEBHOOK_ADDRESSES (sizeof(webhook_addresses) / sizeof(*webhook_addresses))
+
+/* Whether key i is the webhooks' address, and two nodes both have one, but not the same. */
+static bool compare_pauses_webhooks(int i, const struct digest *own, const struct digest *other)
+{
+    bool is_address = false;
+
+    for (size_t k = 0; k < WEBHOOK_ADDRESSES; k++)
+        is_address |= i == wk_config_find(webhook_addresses[k], NULL);
+    return is_address && own->flags & HAS_EFFECT && own->value && other && other->value &&
+           own->value != other->value;
+}
+
 /* A conflict has two sides.  It is reported for the side that has more conflicts, or for both. */
 static void compare_report(const wkim_node *n, const struct wk_members *m, int i,
                            wk_difference_fn each, void *user)
@@ -308,7 +322,8 @@ static void compare_report(const wkim_node *n, const struct wk_members *m, int i
                                       .node = o->id,
                                       .other_node = other->id,
                                       .is_set = own->value != 0,
-                                      .other_is_set = others && others->value });
+                                      .other_is_set = others && others->value,
+                                      .pauses_webhooks = compare_pauses_webhooks(i, own, others) });
     }
 }
 
@@ -324,20 +339,23 @@ void wk_compare_differences(const wkim_node *n, const struct wk_members *m, wk_d
     pthread_mutex_unlock(&n->compare->lock);
 }
 
-/* Whether this node and another one both have a value for the key, and not the same. */
-static bool compare_is_disputed(const wkim_node *n, const struct wk_members *m, const char *key)
+static bool compare_address_is_disputed(const wkim_node *n, const struct wk_members *m)
 {
-    const int i = wk_config_find(key, NULL);
-    const struct digest *own = &n->compare->own.of[i];
     bool disputed = false;
 
-    for (const struct wk_members_node *o = m->nodes; o < m->nodes + m->n_nodes; o++) {
-        const struct digest *other = compare_digest_on(n, o, i);
+    for (size_t k = 0; k < WEBHOOK_ADDRESSES; k++) {
+        const int i = wk_config_find(webhook_addresses[k], NULL);
 
-        disputed |= own->flags & HAS_EFFECT && own->value && other && other->value &&
-                    own->value != other->value;
+        for (const struct wk_members_node *o = m->nodes; o < m->nodes + m->n_nodes; o++)
+            disputed |=
+                compare_pauses_webhooks(i, &n->compare->own.of[i], compare_digest_on(n, o, i));
     }
     return disputed;
+}
+
+bool wk_compare_webhooks_are_paused(const wkim_node *n)
+{
+    return n->webhooks.held;
 }
 
 void wk_compare_update_webhooks(wkim_node *n, const struct wk_members *m, uint32_t wanted,
@@ -353,7 +371,6 @@ void wk_compare_update_webhooks(wkim_node *n, const struct wk_members *m, uint32
         c->recording_since_ms = now_ms + 1;
     n->webhooks.for_others = limit_ms && now_ms > c->recording_since_ms + limit_ms ? 0 : for_others;
     pthread_mutex_lock(&c->lock);
-    n->webhooks.held = compare_is_disputed(n, m, "webhook.httpAddr") ||
-                       compare_is_disputed(n, m, "webhook.grpcAddr");
+    n->webhooks.held = compare_address_is_disputed(n, m);
     pthread_mutex_unlock(&c->lock);
 }

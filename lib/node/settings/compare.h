@@ -24,6 +24,7 @@ struct wk_difference {
     const char *compat_switch; /* which one, if the key is compat */
     uint16_t node, other_node;
     bool is_set, other_is_set; /* to anything but 0, false or nothing */
+    bool pauses_webhooks;
 };
 typedef void wk_difference_fn(void *user, const struct wk_difference *d);
 /* Calls `each` for every key, and the nodes that differ in it from the most others. */
@@ -34,4 +35,6 @@ void wk_compare_differences(const wkim_node *n, const struct wk_members *m, wk_d
  * member with data wants.  @shard 0 */
 void wk_compare_update_webhooks(wkim_node *n, const struct wk_members *m, uint32_t wanted,
                                 uint64_t now_ms);
+/* Whether this node posts nothing, because another one has a different address. */
+bool wk_compare_webhooks_are_paused(const wkim_node *n);
 #endif

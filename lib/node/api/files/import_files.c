@@ -313,7 +313,7 @@ int import_attachments(struct importing *i, const char *dir, wkim_error *err)
     if (has <= 0)
         return has ? wk_backup_errno(err, e.root) : rc;
     if (!i->node || i->dry_run)
-        return wk_files_check(&how, &(wkim_backup_files){ 0 }, err);
+        return wk_files_check(&how, NULL, &(wkim_backup_files){ 0 }, err);
     if (!wk_files_place(i->node->cfg))
         return 1;
     rc = import_files_begin(i, err);

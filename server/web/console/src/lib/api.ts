@@ -11,6 +11,8 @@ export interface Paged<T> {
   next_cursor?: string | number;
   total?: number;
   unreachable?: number[];
+  /** Of a list that is kept in memory: since when nothing is missing. */
+  known_since_ms?: number;
 }
 
 export class ApiError extends Error {

@@ -57,11 +57,11 @@ export function channelTypeName(type: number): string {
   return names[type - 1] ? `${names[type - 1]} (${type})` : String(type);
 }
 
-/** A payload as UTF-8 text, or in hexadecimal if it is binary. */
-export function payloadText(base64: string): string {
+/** A payload as UTF-8 text, or in hexadecimal if it is binary. A truncated one may end within a character. */
+export function payloadText(base64: string, truncated = false): string {
   const data = Uint8Array.from(atob(base64), (character) => character.charCodeAt(0));
   try {
-    return new TextDecoder('utf-8', { fatal: true }).decode(data);
+    return new TextDecoder('utf-8', { fatal: true }).decode(data, { stream: truncated });
   } catch {
     return Array.from(data, (byte) => byte.toString(16).padStart(2, '0')).join(' ');
   }

@@ -1,4 +1,4 @@
-import { useQuery, type UseQueryResult } from '@tanstack/react-query';
+import { useQueries, useQuery, type UseQueryOptions, type UseQueryResult } from '@tanstack/react-query';
 import type { ChannelKey } from '../ui/values';
 import { post } from './api';
 import { can } from './session';
@@ -25,7 +25,7 @@ function readable({ channel_id }: ChannelKey): boolean {
 }
 
 /** One for each key, in order. Null: there can be none, or the account may not read it. */
-export async function profiles(keys: ChannelKey[]): Promise<(Profile | null)[]> {
+async function profiles(keys: ChannelKey[]): Promise<(Profile | null)[]> {
   const id = (key: ChannelKey) => `${key.channel_type}/${key.channel_id}`;
   const wanted = [...new Map(keys.filter(readable).map((key) => [id(key), key])).values()];
   const found = new Map<string, Profile>();
@@ -56,10 +56,38 @@ async function batched(key: ChannelKey): Promise<Profile | null> {
   return (await answers)[index];
 }
 
+function profileQuery(of: ChannelKey): UseQueryOptions<Profile | null> {
+  return { queryKey: ['profile', of.channel_type, of.channel_id], queryFn: () => batched(of), staleTime: FRESH_MS };
+}
+
 export function useProfile(of: ChannelKey): UseQueryResult<Profile | null> {
-  return useQuery({
-    queryKey: ['profile', of.channel_type, of.channel_id],
-    queryFn: () => batched(of),
-    staleTime: FRESH_MS,
-  });
+  return useQuery(profileQuery(of));
+}
+
+/** Whose profiles name it: both users of a direct chat, and otherwise its own. */
+function parties(of: ChannelKey): ChannelKey[] {
+  return of.channel_type === PERSON ? [...new Set(of.channel_id.split('@'))].map(person) : [of];
+}
+
+function joinNames(of: ChannelKey[], found: (Profile | null | undefined)[]): string[] {
+  return found.some((profile) => profile?.name) ? of.map((key, i) => found[i]?.name || key.channel_id) : [];
+}
+
+/** The name of a user or a group, or the two of a direct chat. It is empty if nobody has a name. */
+export function useNames(of: ChannelKey): string[] {
+  const keys = parties(of);
+  const found = useQueries({ queries: keys.map(profileQuery) }).map((query) => query.data);
+  return joinNames(keys, found);
+}
+
+/** The same for many keys, in order. */
+export async function names(keys: ChannelKey[]): Promise<string[][]> {
+  const groups = keys.map(parties);
+  const found = (await profiles(groups.flat())).values();
+  return groups.map((group) =>
+    joinNames(
+      group,
+      group.map(() => found.next().value),
+    ),
+  );
 }

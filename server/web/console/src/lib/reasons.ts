@@ -57,7 +57,8 @@ const CHINESE: Record<string, ((reason: Reason) => string) | undefined> = {
   jwks_unavailable: (r) => `节点 ${r.node} 无法获取身份提供方的密钥`,
   sign_in_differs: (r) => `节点 ${r.node} 与节点 ${r.n} 的 ${r.subject} 不同`,
   door_open: (r) => `节点 ${r.node} 的 ${r.subject} 放开了默认的访问限制`,
-  api_refused: (r) => `节点 ${r.node} 没有设置保密的 managerToken，已拒绝 ${r.n} 个缺少自动生成的令牌、或从别处使用示例令牌的请求`,
+  api_refused: (r) =>
+    `节点 ${r.node} 没有设置保密的 managerToken，已拒绝 ${r.n} 个缺少自动生成的令牌、或从别处使用示例令牌的请求`,
   sign_in_open: (r) => `任何人都可以在节点 ${r.node} 上以任意用户身份登录`,
   attachments_full: (r) => `节点 ${r.node} 的附件目录空间不足，已拒绝上传`,
   attachments_missing: (r) => `节点 ${r.node} 的附件目录可能未挂载，或其目录、存储桶不属于本集群`,
@@ -157,7 +158,8 @@ export function reasonAdvice({ advice, advice_zh, manual }: Reason): string | un
 }
 
 /** The page that tells more. */
-export function reasonPage({ key, node }: Reason): [Grant, string] {
+export function reasonPage({ key, node, subject }: Reason): [Grant, string] {
+  if (key === 'setting_differs') return ['config:r', url('/configuration', { q: subject })];
   if (key === 'webhook_lag' || key === 'dead_letters') return ['webhook:r', '/webhooks'];
   if (key.startsWith('slot')) return ['slot:r', '/slots'];
   return ['node:r', node ? url('/node', { id: node }) : '/nodes'];

@@ -2,6 +2,7 @@ import type { ReactNode } from 'react';
 import { t } from '../lib/preferences';
 import { reasonText, type Reason } from '../lib/reasons';
 import { Card } from '../ui/layout';
+import { Sentence } from '../ui/values';
 
 /** What the cluster is working on or waiting for. */
 export function Activity({ waits }: { waits: Reason[] }): ReactNode {
@@ -11,7 +12,7 @@ export function Activity({ waits }: { waits: Reason[] }): ReactNode {
         <ul className="card-body">
           {waits.map((wait, i) => (
             <li key={i} className="row">
-              {reasonText(wait)}
+              <Sentence text={reasonText(wait)} />
               {wait.key === 'slot_copies' && (
                 <progress max={100} value={wait.n ?? 0} aria-label={t('Copied', '已复制')} />
               )}

@@ -25,6 +25,8 @@ function details(entry: Entry): string {
 }
 
 function Result({ status }: { status: number }): ReactNode {
+  // The work goes on after this answer, and can still fail.
+  if (status === 202) return <Badge tone="info">{t('Started', '已开始')}</Badge>;
   if (status < 300) return <Badge tone="good">{t('OK', '成功')}</Badge>;
   return (
     <Badge tone={status < 500 ? 'warn' : 'bad'}>

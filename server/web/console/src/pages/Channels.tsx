@@ -12,7 +12,7 @@ import { Filters, type FieldProps } from '../ui/forms';
 import { Card, Facts, Page } from '../ui/layout';
 import { List } from '../ui/List';
 import type { Column } from '../ui/Table';
-import { channelKey, ChannelLink, SlotLink, Time, UserLink, type ChannelKey } from '../ui/values';
+import { channelKey, ChannelLink, NamedUser, SlotLink, Time, type ChannelKey } from '../ui/values';
 import { Members } from './Members';
 import { Blocks } from './Privacy';
 import { ProfileCard } from './Profile';
@@ -53,7 +53,7 @@ function groupFacts({ owner, who_adds, who_sends, max_members }: Channel): [stri
   if (!who_adds) return [];
   const who = (value?: string) => (value === 'all' ? t('All members', '所有成员') : t('Admins', '管理员'));
   return [
-    [t('Owner', '群主'), <UserLink uid={owner} />],
+    [t('Owner', '群主'), <NamedUser uid={owner} />],
     [t('Who adds members', '谁可以邀请'), who(who_adds)],
     [t('Who sends', '谁可以发言'), who(who_sends)],
     [t('Member limit', '成员上限'), max_members ? count(max_members) : ''],
@@ -195,6 +195,7 @@ export function ChannelPage(): ReactNode {
   return (
     <Page
       title={channel_id ?? ''}
+      of={{ channel_id: channel_id ?? '', channel_type: Number(channel_type) }}
       hint={`${t('Channel', '频道')} · ${channelTypeName(Number(channel_type))}`}
       actions={
         <>
@@ -236,7 +237,7 @@ export function ChannelPage(): ReactNode {
                 />
               </Card>
               <ProfileCard of={channel} />
-              {!isPair && <Members channel={channel} />}
+              {!isPair && <Members channel={channel} owner={channel.owner} />}
             </>
           )}
         </Loaded>

@@ -63,8 +63,8 @@ export function Charts(): ReactNode {
     <Page
       title={t('Charts', '监控图表')}
       hint={t(
-        'Nodes keep one day in memory. Longer ranges come from trace.prometheusApiUrl.',
-        '节点在内存中保留一天的数据，更长的范围来自 trace.prometheusApiUrl。',
+        'Nodes keep one day. Longer ranges come from trace.prometheusApiUrl.',
+        '节点保留一天的数据，更长的范围来自 trace.prometheusApiUrl。',
       )}
       actions={
         <>

@@ -3,6 +3,7 @@ import { post } from '../lib/api';
 import { useNodeFilter } from '../lib/cluster';
 import { bytes, count, deviceName, duration } from '../lib/format';
 import { t } from '../lib/preferences';
+import { person } from '../lib/profiles';
 import { useParams, type Params } from '../lib/url';
 import { Action } from '../ui/Action';
 import { Filters } from '../ui/forms';
@@ -35,7 +36,13 @@ export function ConnectionList({ params }: { params: Params }): ReactNode {
       rowKey={(c) => `${c.node_id}/${c.id}`}
       empty={t('No connections.', '没有连接。')}
       columns={[
-        { title: t('User', '用户'), value: (c) => c.uid, cell: (c) => <UserLink uid={c.uid} />, wrap: true },
+        {
+          title: t('User', '用户'),
+          value: (c) => c.uid,
+          cell: (c) => <UserLink uid={c.uid} />,
+          named: (c) => person(c.uid),
+          wrap: true,
+        },
         { title: t('Node', '节点'), value: (c) => c.node_id, cell: (c) => <NodeLink id={c.node_id} /> },
         {
           title: t('Device', '设备'),

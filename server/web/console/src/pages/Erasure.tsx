@@ -117,7 +117,7 @@ function Scrubbing({ erasedMs }: { erasedMs: number }): ReactNode {
   );
 }
 
-export function ErasureStatus({ uid }: { uid: string }): ReactNode {
+export function ErasureStatus({ uid, inUse }: { uid: string; inUse: boolean }): ReactNode {
   const { data, error } = useQuery({
     queryKey: ['erasure', uid],
     queryFn: () => get<Erasure>('user/erase', { uid }),
@@ -129,6 +129,11 @@ export function ErasureStatus({ uid }: { uid: string }): ReactNode {
   }, [done]);
   // 404: never erased.
   if (!data) return !hasStatus(error, 404) && <Failure error={error} />;
+  const outcome = inUse ? (
+    <Badge tone="info">{t('In use again since the erasure', '抹除后已重新使用')}</Badge>
+  ) : (
+    <Badge tone="good">{t('Erased', '已抹除')}</Badge>
+  );
   return (
     <>
       <Card
@@ -136,7 +141,7 @@ export function ErasureStatus({ uid }: { uid: string }): ReactNode {
         hint={data.keeps_reports && reportsKept()}
         actions={
           done ? (
-            <Badge tone="good">{t('Erased', '已抹除')}</Badge>
+            outcome
           ) : (
             <progress max={data.slots_total} value={data.slots_done} aria-label={t('Slots finished', '已完成的槽')} />
           )

@@ -2,18 +2,19 @@ import type { ReactNode } from 'react';
 import { Link } from 'wouter';
 import { hasStatus, post, useApi, type Paged } from '../lib/api';
 import { bytes, channelTypeName, count, date, duration, payloadText } from '../lib/format';
+import { idFor, useMeanings } from '../lib/lookup';
 import { t } from '../lib/preferences';
-import { person } from '../lib/profiles';
+import { person, PERSON } from '../lib/profiles';
 import { can } from '../lib/session';
-import { url, useParams } from '../lib/url';
+import { url, useParams, type Params } from '../lib/url';
 import { missingGrant } from '../ui/Action';
-import { Empty, Failure, Loaded, Unreachable } from '../ui/feedback';
-import { Filters } from '../ui/forms';
+import { Empty, Failure, Loaded, Loading, Notice, Unreachable } from '../ui/feedback';
+import { endOfMinute, Filters } from '../ui/forms';
 import { Card, Facts, Page } from '../ui/layout';
 import { List } from '../ui/List';
 import { Reveal } from '../ui/Reveal';
 import type { Column } from '../ui/Table';
-import { channelKey, ChannelLink, Time, UserLink, type ChannelKey } from '../ui/values';
+import { channelKey, ChannelLink, Named, NamedChannel, NamedUser, Time, UserLink, type ChannelKey } from '../ui/values';
 import { channelTypeField } from './Channels';
 import { MessageState, RecallOrDelete, stateName } from './MessageState';
 import { Refusals } from './Refusals';
@@ -79,10 +80,51 @@ export function messageColumns(): Column<Message>[] {
   ];
 }
 
+/** Offers what else a filter's text may mean. */
+function Alternatives({
+  keys,
+  to,
+  children,
+}: {
+  keys: ChannelKey[];
+  to: (key: ChannelKey) => Params;
+  children: string;
+}): ReactNode {
+  const [params] = useParams();
+  if (!keys.length) return null;
+  return (
+    <Notice>
+      <div className="row chips">
+        {children}
+        {keys.map((key) => (
+          <Named key={`${key.channel_type}/${key.channel_id}`} of={key}>
+            <Link href={url('/messages', { ...params, ...to(key) })}>
+              <bdi>{key.channel_id}</bdi> ·{' '}
+              {key.channel_type === PERSON ? t('User', '用户') : channelTypeName(key.channel_type)}
+            </Link>
+          </Named>
+        ))}
+      </div>
+    </Notice>
+  );
+}
+
 export function Messages(): ReactNode {
   const [params] = useParams();
-  const { message_id, client_msg_no, channel_id, from_uid } = params;
-  const guessedType = channel_id && (channel_id.includes('@') ? 1 : 2);
+  const { message_id, client_msg_no, channel_id, channel_type, from_uid, since_ms, until_ms } = params;
+  const sender = useMeanings(from_uid, 'users').data;
+  const target = useMeanings(channel_id, 'users and channels');
+  const [first, ...others] = channel_type ? [] : (target.data?.exact ?? []);
+  // Without a type, the server looks in the channels of all types that have this id.
+  const filter = {
+    channel_id,
+    channel_type: channel_type ?? first?.channel_type,
+    message_id,
+    client_msg_no,
+    since_ms,
+    until_ms,
+  };
+  const ready = !!channel_type || !target.isLoading;
   return (
     <Page
       title={t('Messages', '消息')}
@@ -94,17 +136,23 @@ export function Messages(): ReactNode {
       <Card>
         <Filters
           fields={[
-            { name: 'from_uid', label: t('Sender', '发送者') },
+            {
+              name: 'from_uid',
+              label: t('Sender', '发送者'),
+              placeholder: t('uid or name', 'UID 或名称'),
+              resolve: (text) => idFor(text, 'users'),
+            },
             {
               name: 'channel_id',
-              label: t('Channel ID', '频道 ID'),
-              placeholder: t('group, or alice@bob', '群组或 alice@bob'),
+              label: t('Recipient or channel', '接收者或频道'),
+              placeholder: t('ID, name or alice@bob', 'ID、名称或 alice@bob'),
+              resolve: (text) => idFor(text, 'users and channels'),
             },
             channelTypeField(),
             { name: 'message_id', label: t('Message ID', '消息 ID'), pattern: '[0-9]+' },
             { name: 'client_msg_no', label: t('Client message number', '客户端消息编号') },
             { name: 'since_ms', label: t('From', '开始时间'), type: 'datetime-local' },
-            { name: 'until_ms', label: t('Until', '结束时间'), type: 'datetime-local' },
+            { name: 'until_ms', label: t('Until', '结束时间'), type: 'datetime-local', resolve: endOfMinute },
             {
               name: 'text',
               label: t('Payload contains (audited)', '内容包含（记入审计）'),
@@ -114,27 +162,37 @@ export function Messages(): ReactNode {
           ]}
         />
       </Card>
-      {from_uid && <Refusals uid={from_uid} />}
+      <Alternatives keys={sender?.similar ?? []} to={(key) => ({ from_uid: key.channel_id })}>
+        {t('Did you mean this sender?', '要找的发送者是：')}
+      </Alternatives>
+      <Alternatives keys={[...others, ...(target.data?.similar ?? [])]} to={channelKey}>
+        {t('Did you mean this recipient or channel?', '要找的接收者或频道是：')}
+      </Alternatives>
+      {from_uid && ready && <Refusals uid={from_uid} filter={filter} />}
       <Card title={from_uid && t('Stored messages', '已存储的消息')}>
-        <List<Message>
-          path="messages"
-          params={{ channel_type: guessedType, ...params }}
-          rowKey={(m) => m.message_id}
-          columns={messageColumns()}
-          actions={(m) => <Payload message={m} />}
-          empty={
-            <>
-              {t('No stored message matches.', '没有符合条件的已存储消息。')}{' '}
-              {message_id || client_msg_no ? (
-                <Link href={url('/message', { message_id, client_msg_no })}>
-                  {t('See whether it was refused', '查看是否被拒绝')}
-                </Link>
-              ) : (
-                !from_uid && t('To find a refused message, enter its sender.', '被拒绝的消息可按发送者查找。')
-              )}
-            </>
-          }
-        />
+        {!ready ? (
+          <Loading />
+        ) : (
+          <List<Message>
+            path="messages"
+            params={{ ...params, ...filter }}
+            rowKey={(m) => m.message_id}
+            columns={messageColumns()}
+            actions={(m) => <Payload message={m} />}
+            empty={
+              <>
+                {t('No stored message matches.', '没有符合条件的已存储消息。')}{' '}
+                {message_id || client_msg_no ? (
+                  <Link href={url('/message', { message_id, client_msg_no })}>
+                    {t('See whether it was refused', '查看是否被拒绝')}
+                  </Link>
+                ) : (
+                  !from_uid && t('To find a refused message, enter its sender.', '被拒绝的消息可按发送者查找。')
+                )}
+              </>
+            }
+          />
+        )}
       </Card>
     </Page>
   );
@@ -148,8 +206,8 @@ function Details({ channel, id }: { channel: ChannelKey; id: string }): ReactNod
     <Card>
       <Facts
         items={[
-          [t('Sender', '发送者'), <UserLink uid={message.from_uid} />],
-          [t('Channel', '频道'), <ChannelLink channel={message} />],
+          [t('Sender', '发送者'), <NamedUser uid={message.from_uid} />],
+          [t('Channel', '频道'), <NamedChannel channel={message} />],
           [t('Type', '类型'), channelTypeName(message.channel_type)],
           [t('Time', '时间'), <Time ms={message.timestamp_ms} />],
           [t('Client message number', '客户端消息编号'), message.client_msg_no],

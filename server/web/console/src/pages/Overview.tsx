@@ -20,7 +20,7 @@ import { Badge, Loaded, type Tone } from '../ui/feedback';
 import { Card, Page } from '../ui/layout';
 import { LineChart, seriesColor } from '../ui/LineChart';
 import { Table } from '../ui/Table';
-import { NodeLink, Time } from '../ui/values';
+import { NodeLink, Sentence, Time } from '../ui/values';
 import { toleranceText } from './Replicas';
 import { SlotMap } from './Slots';
 
@@ -91,8 +91,11 @@ function Verdict({ health, stale }: { health: Health; stale: boolean }): ReactNo
               <li key={i}>
                 <Badge tone={TONES[reason.severity]}>{levelName(reason.severity)}</Badge>
                 <div>
-                  {reasonText(reason)} {can(grant) && <Link href={path}>{t('Details', '详情')} →</Link>}
-                  <p className="dim">{reasonAdvice(reason)}</p>
+                  <Sentence text={reasonText(reason)} />{' '}
+                  {can(grant) && <Link href={path}>{t('Details', '详情')} →</Link>}
+                  <p className="dim">
+                    <Sentence text={reasonAdvice(reason)} />
+                  </p>
                   <p className="dim">
                     {t('Since', '开始于')} <Time ms={reason.since_ms} />
                   </p>

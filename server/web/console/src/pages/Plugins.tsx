@@ -4,6 +4,7 @@ import { post, useApi } from '../lib/api';
 import { nodeName, useChosenNode } from '../lib/cluster';
 import { count, date } from '../lib/format';
 import { t } from '../lib/preferences';
+import { person } from '../lib/profiles';
 import { url, useParams } from '../lib/url';
 import { Action } from '../ui/Action';
 import { Badge, Empty, Loaded } from '../ui/feedback';
@@ -154,7 +155,13 @@ function Bindings({ plugins, only }: { plugins: Plugin[]; only?: string }): Reac
             rowKey={(b) => `${b.plugin_no}/${b.uid}`}
             empty={t('No bindings.', '没有绑定。')}
             columns={[
-              { title: t('User', '用户'), value: (b) => b.uid, cell: (b) => <UserLink uid={b.uid} />, wrap: true },
+              {
+                title: t('User', '用户'),
+                value: (b) => b.uid,
+                cell: (b) => <UserLink uid={b.uid} />,
+                named: (b) => person(b.uid),
+                wrap: true,
+              },
               { title: t('Plugin', '插件'), value: (b) => b.plugin_no, wrap: true },
               { title: t('Created', '创建时间'), value: (b) => date(b.created_at / 1e6) },
             ]}

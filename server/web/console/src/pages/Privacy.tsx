@@ -7,7 +7,7 @@ import { can } from '../lib/session';
 import { Empty, Failure, Loaded } from '../ui/feedback';
 import { Card, Facts } from '../ui/layout';
 import { Table } from '../ui/Table';
-import { UserLink } from '../ui/values';
+import { NamedUser, UserLink } from '../ui/values';
 
 export interface Privacy {
   who_may_write: 'everyone' | 'known';
@@ -52,7 +52,7 @@ function Person({ uid }: { uid: string }): ReactNode {
   return (
     <div>
       <dt>
-        <UserLink uid={uid} />
+        <NamedUser uid={uid} />
       </dt>
       <dd>{data ? whoMayWrite(data) : <Failure error={error} />}</dd>
     </div>

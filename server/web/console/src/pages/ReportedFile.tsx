@@ -71,6 +71,9 @@ export function ReportedFile({ id, href, seq, payload }: Props): ReactNode {
     queryFn: () => post<FileRecord>('file/get', { file_id: id }),
     // Each request is audited, so other actions on the page do not repeat it.
     enabled: ({ state }) => state.status === 'pending' || state.data?.state === 'deleting',
+    // For the same reason, it asks less and less often.
+    refetchInterval: ({ state }) =>
+      state.data?.state === 'deleting' && Math.min(250 * 2 ** state.dataUpdateCount, 60_000),
     gcTime: 0,
   });
   if (isPending)

@@ -2,6 +2,7 @@ import { useState, type ReactNode } from 'react';
 import { Link } from 'wouter';
 import { post } from '../lib/api';
 import { date, payloadText } from '../lib/format';
+import { describe } from '../lib/payload';
 import { t } from '../lib/preferences';
 import { person } from '../lib/profiles';
 import { url } from '../lib/url';
@@ -11,7 +12,7 @@ import { Card, Page } from '../ui/layout';
 import { List } from '../ui/List';
 import { channelKey, ChannelLink, UserLink, type ChannelKey } from '../ui/values';
 import { ReportedFile } from './ReportedFile';
-import { content, RevealAll } from './Transcript';
+import { RevealAll } from './Transcript';
 
 interface Report extends ChannelKey {
   id: string;
@@ -42,8 +43,8 @@ function Reported({ report }: { report: Report }): ReactNode {
       )}
       {payload !== undefined && (
         <p className="excerpt" dir="auto">
-          {content(payload)}
-          {stream_data && `\n${payloadText(stream_data)}`}
+          {describe(payload, truncated)}
+          {stream_data && `\n${payloadText(stream_data, truncated)}`}
           {truncated && '…'}
         </p>
       )}

@@ -12,14 +12,19 @@ import { UserLink } from '../ui/values';
 import { channelColumns, type Channel } from './Channels';
 import { messageColumns, type Message } from './Messages';
 
+/** Those with the exact id, and then the others that have the text in their id or name. */
+function merged<T>(exact: T[] | undefined, similar: Paged<T> | undefined, key: (row: T) => string): T[] {
+  return [...new Map([...(exact ?? []), ...(similar?.items ?? [])].map((row) => [key(row), row])).values()];
+}
+
 export function Search(): ReactNode {
   const [{ q = '' }] = useParams();
   const query = useApi<{ users?: { uid: string }[]; channels?: Channel[]; messages?: Message[] }>('search', { q });
-  const nothing = query.isSuccess && !Object.values(query.data).some((found) => found.length);
-  const similar = useApi<Paged<{ uid: string }>>('users', { q }, { enabled: nothing });
-  const users = (nothing ? similar.data?.items : query.data?.users) ?? [];
-  const named = useApi<Paged<Channel>>('channels', { q }, { enabled: nothing && can('channel:r') });
-  const channels = (nothing ? named.data?.items : query.data?.channels) ?? [];
+  const similar = useApi<Paged<{ uid: string }>>('users', { q });
+  const named = useApi<Paged<Channel>>('channels', { q }, { enabled: can('channel:r') });
+  const users = merged(query.data?.users, similar.data, (u) => u.uid);
+  const channels = merged(query.data?.channels, named.data, (c) => `${c.channel_type}/${c.channel_id}`);
+  const loading = similar.isLoading || named.isLoading;
   const further: [Grant, string, string][] = [
     ['user:r', url('/user', { uid: q }), t('Open as a user', '作为用户打开')],
     ['user:r', url('/users', { q }), t('Users containing it', '包含该文本的用户')],
@@ -60,10 +65,15 @@ export function Search(): ReactNode {
               </Card>
             )}
             <Failure error={similar.error ?? named.error} />
-            {(similar.isLoading || named.isLoading) && <Loading />}
-            {users.length + channels.length + messages.length === 0 && (
+            {loading && <Loading />}
+            {(similar.data?.next_cursor || named.data?.next_cursor) && (
+              <p className="dim">
+                {t('More may match. The links below list them all.', '可能还有更多结果，下方的链接会列出全部。')}
+              </p>
+            )}
+            {!loading && users.length + channels.length + messages.length === 0 && (
               <Card>
-                <Empty>{t('No exact match.', '没有完全匹配的结果。')}</Empty>
+                <Empty>{t('Nothing found.', '没有结果。')}</Empty>
               </Card>
             )}
           </>

@@ -2,10 +2,19 @@ import type { ReactNode } from 'react';
 import { count } from '../lib/format';
 import { t } from '../lib/preferences';
 import { Badge, type Tone } from '../ui/feedback';
-import { ChannelLink, SlotLink, Time, UserLink, type ChannelKey } from '../ui/values';
+import { channelKey, Named, NamedChannel, NamedUser, SlotLink, Time, type ChannelKey } from '../ui/values';
 import { RefusedChannel, type Refusal } from './Refusals';
 
 type Delivery = 'acknowledged' | 'pushed' | 'not_read' | 'offline' | 'unknown' | 'joined_later';
+/** What the server has found out about a listed recipient. It says more than their state. */
+type Cause = 'read' | 'banned' | 'unknown_uid';
+
+interface Receiver {
+  uid: string;
+  state: Delivery;
+  cause?: Cause;
+  at_ms: number;
+}
 
 /** A message that was only ever refused has nothing but `refused`. */
 export interface Trace extends ChannelKey {
@@ -14,13 +23,28 @@ export interface Trace extends ChannelKey {
   from_uid?: string;
   stored?: { slot: number; message_seq: number; at_ms: number; deleted: boolean } | null;
   webhooks?: Record<string, string>;
-  receivers?: Record<Delivery | 'total', number> & { list: { uid: string; state: Delivery; at_ms: number }[] };
+  receivers?: Record<Delivery | 'total', number> & { list: Receiver[] };
   refused: Refusal[];
   unreachable?: number[];
 }
 
-function deliveries(): [state: Delivery, tone: Tone, title: string, explanation: string][] {
+function deliveries(): [state: Delivery | Cause, tone: Tone, title: string, explanation: string][] {
   return [
+    [
+      'unknown_uid',
+      'bad',
+      t('Not delivered: no such user', '未送达：用户不存在'),
+      t(
+        'This uid has no token or profile, and no sign-in is on record. It may be mistyped or erased.',
+        '该 UID 没有令牌或资料，也没有登录记录。它可能拼写有误，或已被抹除。',
+      ),
+    ],
+    [
+      'banned',
+      'warn',
+      t('Not delivered: banned', '未送达：已封禁'),
+      t('They are banned now, so they cannot sign in to fetch it.', '他们目前被封禁，无法登录获取该消息。'),
+    ],
     [
       'not_read',
       'bad',
@@ -43,6 +67,15 @@ function deliveries(): [state: Delivery, tone: Tone, title: string, explanation:
       t(
         'The message was written to the connection, but the client has not confirmed it.',
         '消息已写入连接，但客户端尚未确认。',
+      ),
+    ],
+    [
+      'read',
+      'good',
+      t('Read since', '此后已读'),
+      t(
+        'No delivery was confirmed, but they have since marked the chat as read up to this message or beyond.',
+        '没有投递确认，但他们此后已把会话标为已读到这条消息或更后。',
       ),
     ],
     ['acknowledged', 'good', t('Delivered', '已送达'), t('The client confirmed the message.', '客户端已确认收到。')],
@@ -105,34 +138,35 @@ function Receivers({ receivers }: { receivers: NonNullable<Trace['receivers']> }
         )}
       </Step>
     );
-  return deliveries()
-    .filter(([state]) => receivers[state])
-    .map(([state, tone, title, explanation]) => {
-      const listed = receivers.list.filter((receiver) => receiver.state === state);
-      const ofAll = state === 'joined_later' ? '' : ` / ${count(receivers.total)}`;
-      const more = receivers[state] - listed.length;
-      return (
-        <Step
-          key={state}
-          tone={tone}
-          title={
-            <>
-              {title} <Badge tone={tone}>{count(receivers[state]) + ofAll}</Badge>
-            </>
-          }
-        >
-          {explanation}
-          <div className="row chips">
-            {listed.map(({ uid, at_ms }) => (
-              <span key={uid}>
-                <UserLink uid={uid} /> {at_ms > 0 && <Time ms={at_ms} precise />}
-              </span>
-            ))}
-            {more > 0 && <span>{t(`${count(more)} not listed`, `另有 ${count(more)} 人未列出`)}</span>}
-          </div>
-        </Step>
-      );
-    });
+  return deliveries().map(([state, tone, title, explanation]) => {
+    const listed = receivers.list.filter((receiver) => (receiver.cause ?? receiver.state) === state);
+    // The server counts by state, and gives a cause only for those whom it lists.
+    const counted = state in receivers ? receivers[state as Delivery] : 0;
+    const more = counted - receivers.list.filter((receiver) => receiver.state === state).length;
+    if (!listed.length && !more) return null;
+    const ofAll = state === 'joined_later' ? '' : ` / ${count(receivers.total)}`;
+    return (
+      <Step
+        key={state}
+        tone={tone}
+        title={
+          <>
+            {title} <Badge tone={tone}>{count(listed.length + more) + ofAll}</Badge>
+          </>
+        }
+      >
+        {explanation}
+        <div className="row chips">
+          {listed.map(({ uid, at_ms }) => (
+            <span key={uid}>
+              <NamedUser uid={uid} /> {at_ms > 0 && <Time ms={at_ms} precise />}
+            </span>
+          ))}
+          {more > 0 && <span>{t(`${count(more)} not listed`, `另有 ${count(more)} 人未列出`)}</span>}
+        </div>
+      </Step>
+    );
+  });
 }
 
 export function Timeline({ trace }: { trace: Trace }): ReactNode {
@@ -143,12 +177,16 @@ export function Timeline({ trace }: { trace: Trace }): ReactNode {
         .sort((a, b) => a.at_ms - b.at_ms)
         .map((refusal, i) => (
           <Step key={i} tone="bad" ms={refusal.at_ms} title={`${t('Refused', '已拒绝')}: ${refusal.reason_name}`}>
-            <UserLink uid={refusal.uid} /> → <RefusedChannel refusal={refusal} />: {refusal.cause}
+            <NamedUser uid={refusal.uid} /> →{' '}
+            <Named of={channelKey(refusal)}>
+              <RefusedChannel refusal={refusal} />
+            </Named>
+            : {refusal.cause}
           </Step>
         ))}
       {trace.message_idstr && (
         <Step tone="good" title={t('Accepted', '已接收')}>
-          {trace.from_uid && <UserLink uid={trace.from_uid} />} → <ChannelLink channel={trace} />
+          {trace.from_uid && <NamedUser uid={trace.from_uid} />} → <NamedChannel channel={trace} />
         </Step>
       )}
       {stored && (

@@ -3,8 +3,8 @@ import { memo, useState, type ReactNode } from 'react';
 import { Link } from 'wouter';
 import { get, type Paged } from '../lib/api';
 import { bytes, payloadText } from '../lib/format';
+import { describe } from '../lib/payload';
 import { language, t } from '../lib/preferences';
-import { person } from '../lib/profiles';
 import { can } from '../lib/session';
 import { useStore } from '../lib/store';
 import { url, useParams, type Params } from '../lib/url';
@@ -12,23 +12,12 @@ import { missingGrant } from '../ui/Action';
 import { Empty, Failure, Loading } from '../ui/feedback';
 import { Card, Page } from '../ui/layout';
 import { SHORT_LIST, useNearby } from '../ui/nearby';
-import { channelKey, Name, Time, UserLink } from '../ui/values';
+import { channelKey, NamedUser, Time } from '../ui/values';
 import type { Message } from './Messages';
 import { MessageState, RecallOrDelete } from './MessageState';
 
 const PAGE_MESSAGES = 30;
 const ENTRY_PX = 80;
-
-/** The text of a text message, or else the whole payload. */
-export function content(base64: string): string {
-  const text = payloadText(base64);
-  try {
-    const value: unknown = JSON.parse(text).content;
-    return typeof value === 'string' ? value : text;
-  } catch {
-    return text;
-  }
-}
 
 export function RevealAll({ revealed, onChange }: { revealed: boolean; onChange: (to: boolean) => void }): ReactNode {
   return (
@@ -44,8 +33,7 @@ const Entry = memo(function Entry({ message }: { message: Message }): ReactNode 
   return (
     <li>
       <div className="row">
-        <UserLink uid={message.from_uid} />
-        <Name of={person(message.from_uid)} />
+        <NamedUser uid={message.from_uid} />
         <Link className="dim" href={url('/message', { message_id, ...channelKey(message) })}>
           #{message.message_seq} · <Time ms={message.timestamp_ms} />
         </Link>
@@ -58,7 +46,7 @@ const Entry = memo(function Entry({ message }: { message: Message }): ReactNode 
           {t('Hidden', '已隐藏')} · {bytes(message.payload_bytes)}
         </p>
       ) : (
-        <p dir="auto">{content(payload)}</p>
+        <p dir="auto">{describe(payload)}</p>
       )}
       {stream_data && <p dir="auto">{payloadText(stream_data)}</p>}
     </li>
@@ -89,6 +77,7 @@ function Transcript({ channel }: { channel: Params }): ReactNode {
   return (
     <Page
       title={String(channel.channel_id ?? '')}
+      of={{ channel_id: String(channel.channel_id ?? ''), channel_type: Number(channel.channel_type) }}
       hint={t('Transcript, with the newest message last', '聊天记录，最新的在最后')}
       actions={
         <>

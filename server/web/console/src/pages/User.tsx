@@ -2,6 +2,7 @@ import type { ReactNode } from 'react';
 import { Link } from 'wouter';
 import { post, useApi } from '../lib/api';
 import { channelTypeName, count, date, deviceName } from '../lib/format';
+import type { Account } from '../lib/lookup';
 import { t } from '../lib/preferences';
 import { person } from '../lib/profiles';
 import { can } from '../lib/session';
@@ -27,9 +28,8 @@ interface Device {
   updated_ms: number;
 }
 
-interface User extends Privacy {
+interface User extends Privacy, Account {
   uid: string;
-  known: boolean;
   erasure_keeps_reports: boolean;
   slot: number;
   banned: boolean;
@@ -166,17 +166,19 @@ export function UserPage(): ReactNode {
       {(user) => (
         <Page
           title={uid}
+          of={person(uid)}
           actions={<UserActions user={user} />}
           hint={
             <>
               {t('User in slot', '用户 · 槽')} <SlotLink id={user.slot} />{' '}
               {user.known === false && <Badge tone="warn">{t('Unknown uid', '未知 UID')}</Badge>}{' '}
+              {user.known && user.signed_up === false && <Badge tone="warn">{t('Not signed up', '未注册')}</Badge>}{' '}
               {user.banned && <Badge tone="warn">{t('Banned', '已封禁')}</Badge>}{' '}
               {user.send_banned && <Badge tone="warn">{t('Muted', '已禁言')}</Badge>}
             </>
           }
         >
-          <ErasureStatus uid={uid} />
+          <ErasureStatus uid={uid} inUse={user.signed_up ?? (user.known && !user.banned && !user.send_banned)} />
           <ProfileCard of={person(uid)} />
           <PrivacyCard of={user} />
           {can('message:r') && <Refusals uid={uid} />}

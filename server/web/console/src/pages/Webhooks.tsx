@@ -18,6 +18,7 @@ interface Delivery {
   endpoint: string;
   lag_ms: number;
   pending: number;
+  paused?: boolean;
   last_error?: string;
   last_error_at?: number;
   dead: { letters: number; dropped: number; lost: number };
@@ -156,6 +157,14 @@ export function Webhooks(): ReactNode {
       <AllNodes query={query}>
         {(nodes) => (
           <>
+            {nodes.some((n) => n.paused) && (
+              <Notice tone="warn">
+                {t(
+                  'Webhooks are paused until the addresses agree. Give all nodes the same address, and restart those that you change.',
+                  '在各节点的地址一致之前，Webhook 已暂停。请为所有节点设置相同的地址，并重启修改过的节点。',
+                )}
+              </Notice>
+            )}
             <Card>
               <Table
                 rows={nodes}

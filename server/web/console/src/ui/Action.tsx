@@ -1,5 +1,5 @@
 import { useMutation } from '@tanstack/react-query';
-import { useEffect, useId, useRef, useState, type ReactNode } from 'react';
+import { useEffect, useId, useRef, useState, type FormEvent, type ReactNode } from 'react';
 import { createPortal } from 'react-dom';
 import { queries } from '../lib/api';
 import { t } from '../lib/preferences';
@@ -22,6 +22,9 @@ interface ActionProps {
   unavailable?: string | false;
   primary?: boolean;
   fields?: FieldProps[];
+  /** Looks for a reason to think twice about the entered values. The user must then confirm them again. */
+  check?: (values: FormValues) => Promise<string | undefined>;
+  /** If it resolves to a string, that is shown as the outcome. */
   run: (values: FormValues) => Promise<unknown>;
 }
 
@@ -30,20 +33,40 @@ export function missingGrant(grant: Grant): string | undefined {
 }
 
 function Confirmation({ action, onClose }: { action: ActionProps; onClose: () => void }): ReactNode {
-  const { label, target, effect, warning, irreversible, fields, run } = action;
+  const { label, target, effect, warning, irreversible, fields, check, run } = action;
   const dialog = useRef<HTMLDialogElement>(null);
   const id = useId();
   const [typed, setTyped] = useState('');
   // Control characters cannot be typed.
   const name = String(target).replace(/\p{C}/gu, '').trim();
+  const [doubt, setDoubt] = useState<string>();
+  // State changes only with the next render, which may come after a second submission.
+  const submitting = useRef(false);
   const mutation = useMutation({
-    mutationFn: run,
-    onSuccess() {
+    async mutationFn(values: FormValues) {
+      const found = doubt ? undefined : await check?.(values);
+      if (found) {
+        setDoubt(found);
+        submitting.current = false;
+        return;
+      }
+      const outcome = await run(values).finally(() => void queries.invalidateQueries());
       dialog.current?.close();
-      toast.set({ text: t(`${label}: request accepted`, `${label}：请求已受理`) });
+      toast.set({
+        text: typeof outcome === 'string' ? outcome : t(`${label}: request accepted`, `${label}：请求已受理`),
+      });
     },
-    onSettled: () => void queries.invalidateQueries(),
+    onError() {
+      submitting.current = false;
+    },
   });
+  function submit(event: FormEvent<HTMLFormElement>): void {
+    const values = submitted(event);
+    if (submitting.current) return;
+    submitting.current = true;
+    mutation.mutate(values);
+  }
+  const confirm = doubt ? t(`${label} anyway`, `仍然${label}`) : label;
   useEffect(() => dialog.current?.showModal(), []);
   return createPortal(
     <dialog
@@ -53,7 +76,7 @@ function Confirmation({ action, onClose }: { action: ActionProps; onClose: () =>
       onClose={onClose}
       onCancel={(event) => mutation.isPending && event.preventDefault()}
     >
-      <form onSubmit={(event) => mutation.mutate(submitted(event))}>
+      <form onSubmit={submit} onChange={() => setDoubt(undefined)}>
         <h2 id={`${id}title`}>
           {label} <bdi className="dim">{target}</bdi>
         </h2>
@@ -75,6 +98,7 @@ function Confirmation({ action, onClose }: { action: ActionProps; onClose: () =>
             onChange={(event) => setTyped(event.target.value.trim())}
           />
         )}
+        {doubt && <Notice tone="warn">{doubt}</Notice>}
         <Failure error={mutation.error} />
         <div className="row end">
           <button type="button" disabled={mutation.isPending} onClick={() => dialog.current?.close()}>
@@ -83,8 +107,10 @@ function Confirmation({ action, onClose }: { action: ActionProps; onClose: () =>
           <button
             className={irreversible ? 'caution' : 'primary'}
             disabled={mutation.isPending || (irreversible && typed !== name)}
+            // The first click of a double click may have been answered already, with a warning or an error.
+            onClick={(event) => event.detail > 1 && event.preventDefault()}
           >
-            {mutation.isPending ? t('Working…', '处理中…') : label}
+            {mutation.isPending ? t('Working…', '处理中…') : confirm}
           </button>
         </div>
       </form>

@@ -19,6 +19,8 @@ interface ListProps<T> extends TableProps<T> {
   params?: Params;
   /** Refresh interval, used while only the first page is loaded. */
   every?: number;
+  /** Shown above the rows. It gets the first page. */
+  note?: (page: Paged<T>) => ReactNode;
 }
 
 async function allRows<T>(path: string, params?: Params): Promise<T[]> {
@@ -36,7 +38,7 @@ async function allRows<T>(path: string, params?: Params): Promise<T[]> {
   return rows;
 }
 
-function Pages<T>({ path, params, every, ...table }: ListProps<T>): ReactNode {
+function Pages<T>({ path, params, every, note, ...table }: ListProps<T>): ReactNode {
   const [wanted, setWanted] = useState(PAGE_ROWS);
   const { data, error, hasNextPage, isFetching, isPending, fetchNextPage, refetch } = useInfiniteQuery({
     queryKey: ['list', path, params],
@@ -59,6 +61,7 @@ function Pages<T>({ path, params, every, ...table }: ListProps<T>): ReactNode {
   return (
     <>
       <Failure error={error} />
+      {data && note?.(data.pages[0])}
       <Unreachable nodes={data?.pages.at(-1)?.unreachable} />
       {data && (
         <Table

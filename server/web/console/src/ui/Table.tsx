@@ -4,7 +4,7 @@ import { memo, type Key, type ReactNode } from 'react';
 import { csv, download, type Value } from '../lib/csv';
 import { NONE } from '../lib/format';
 import { t } from '../lib/preferences';
-import { profiles } from '../lib/profiles';
+import { names } from '../lib/profiles';
 import { Empty, Failure } from './feedback';
 import { SHORT_LIST, useNearby } from './nearby';
 import { Name, Time, type ChannelKey } from './values';
@@ -137,10 +137,10 @@ export function Export<T>({
       const titles = columns.map((column) => column.title);
       const values = all.map((row) => columns.map((column) => column.value(row)));
       for (const { title, named } of columns) {
-        const found = named ? await profiles(all.map(named)) : [];
-        if (!found.some((profile) => profile?.name)) continue;
+        const found = named ? await names(all.map(named)) : [];
+        if (!found.some((parts) => parts.length)) continue;
         titles.push(t(`${title} (name)`, `${title}（名称）`));
-        values.forEach((row, i) => row.push(found[i]?.name));
+        values.forEach((row, i) => row.push(found[i].join(' ↔ ') || undefined));
       }
       download(`${name}.csv`, csv([titles, ...values]));
     },

@@ -74,7 +74,7 @@ export const toast = createStore<{ text: string } | null>(null);
 export function Toast(): ReactNode {
   const current = useStore(toast);
   useEffect(() => {
-    const timer = setTimeout(() => toast.set(null), 4000);
+    const timer = setTimeout(() => toast.set(null), 8000);
     return () => clearTimeout(timer);
   }, [current]);
   return (

@@ -1,3 +1,4 @@
+import { useMutation } from '@tanstack/react-query';
 import { useId, type FormEvent, type InputHTMLAttributes, type ReactNode } from 'react';
 import { localTime } from '../lib/format';
 import { t } from '../lib/preferences';
@@ -10,6 +11,11 @@ export interface FieldProps extends InputHTMLAttributes<HTMLInputElement> {
   name: string;
   label: string;
   options?: Options;
+}
+
+export interface FilterProps extends FieldProps {
+  /** Turns what was typed into the value for the URL. */
+  resolve?: (typed: string) => string | Promise<string>;
 }
 
 /** Cancels the browser's submission and returns the form's values. */
@@ -47,18 +53,41 @@ function toInput(field: FieldProps, value = ''): string {
   return time.getTime() ? localTime(time).slice(0, 16).replace(' ', 'T') : '';
 }
 
-function fromInput(field: FieldProps, value = ''): string {
-  return field.type === 'datetime-local' && value ? String(new Date(value).getTime()) : value;
+async function fromInput(field: FilterProps, input = '', before = ''): Promise<string> {
+  // A link may hold what nobody could type, such as an old id that ends in a blank.
+  if (input === toInput(field, before)) return before;
+  const typed = input.trim();
+  if (!typed) return '';
+  const value = field.type === 'datetime-local' ? String(new Date(typed).getTime()) : typed;
+  // If the lookup fails, the text may still be an id.
+  return Promise.resolve(field.resolve?.(value) ?? value).catch(() => value);
+}
+
+/** For the field that ends a period: the input has only minutes, and means all of the last one. */
+export function endOfMinute(ms: string): string {
+  return String(Number(ms) + 59_999);
 }
 
 /** A form whose values live in the URL. */
-export function Filters({ fields }: { fields: FieldProps[] }): ReactNode {
+export function Filters({ fields }: { fields: FilterProps[] }): ReactNode {
   const [params, setParams] = useParams();
+  const applying = useMutation({
+    mutationFn: (values: FormValues) =>
+      Promise.all(
+        fields.map(async (field) => [field.name, await fromInput(field, values[field.name], params[field.name])]),
+      ),
+  });
+  // This callback runs only for the latest submission, and only while the form is shown.
   const apply = (values: FormValues) =>
-    setParams(Object.fromEntries(fields.map((field) => [field.name, fromInput(field, values[field.name])])));
+    applying.mutate(values, { onSuccess: (entries) => setParams(Object.fromEntries(entries)) });
   return (
-    <form className="filters" onSubmit={(event) => apply(submitted(event))} onReset={() => apply({})}>
-      {fields.map((field) => (
+    <form
+      className="filters"
+      aria-busy={applying.isPending}
+      onSubmit={(event) => apply(submitted(event))}
+      onReset={() => apply({})}
+    >
+      {fields.map(({ resolve: _, ...field }) => (
         <Field
           key={`${field.name}=${params[field.name]}`}
           {...field}

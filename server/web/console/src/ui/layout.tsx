@@ -1,6 +1,7 @@
 import { useEffect, type ReactNode } from 'react';
 import { NONE } from '../lib/format';
 import { useParams } from '../lib/url';
+import { Name, type ChannelKey } from './values';
 
 interface Section {
   title: string;
@@ -9,7 +10,8 @@ interface Section {
   children?: ReactNode;
 }
 
-export function Page({ title, hint, actions, children }: Section): ReactNode {
+/** `of` is the user or channel whose id is the title. */
+export function Page({ title, of, hint, actions, children }: Section & { of?: ChannelKey }): ReactNode {
   useEffect(() => {
     document.title = `${title} · wkim`;
   }, [title]);
@@ -20,6 +22,7 @@ export function Page({ title, hint, actions, children }: Section): ReactNode {
           <h1>
             <bdi>{title}</bdi>
           </h1>
+          {of && <Name of={of} />}
           {hint && <p className="dim">{hint}</p>}
         </div>
         <div className="row">{actions}</div>

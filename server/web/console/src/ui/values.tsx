@@ -1,7 +1,8 @@
-import type { ReactNode } from 'react';
+import { Fragment, type ReactNode } from 'react';
 import { Link } from 'wouter';
 import { localTime, NONE } from '../lib/format';
-import { useProfile } from '../lib/profiles';
+import { t } from '../lib/preferences';
+import { person, useNames } from '../lib/profiles';
 import { can, type Grant } from '../lib/session';
 import { url } from '../lib/url';
 
@@ -22,8 +23,48 @@ export function ObjectLink({ grant, to, children }: { grant: Grant; to: string; 
 
 /** It stands beside the id, never in its place: anybody can take any name. */
 export function Name({ of }: { of: ChannelKey }): ReactNode {
-  const name = useProfile(of).data?.name;
-  return name && <bdi className="profile-name">{name}</bdi>;
+  const parts = useNames(of);
+  if (!parts.length) return null;
+  return (
+    <span className="profile-name">
+      {parts.map((name, i) => (
+        <Fragment key={i}>
+          {i > 0 && ' ↔ '}
+          <bdi>{name}</bdi>
+        </Fragment>
+      ))}
+    </span>
+  );
+}
+
+/** An id and its name on one line, for places other than tables. */
+export function Named({ of, children }: { of: ChannelKey; children: ReactNode }): ReactNode {
+  return (
+    <span className="named">
+      {children} <Name of={of} />
+    </span>
+  );
+}
+
+export function NamedUser({ uid = '' }: { uid?: string }): ReactNode {
+  return (
+    <Named of={person(uid)}>
+      <UserLink uid={uid} />
+    </Named>
+  );
+}
+
+export function NamedChannel({ channel }: { channel: ChannelKey }): ReactNode {
+  return (
+    <Named of={channelKey(channel)}>
+      <ChannelLink channel={channel} />
+    </Named>
+  );
+}
+
+/** A sentence of the server, which puts commands between backticks. */
+export function Sentence({ text = '' }: { text?: string }): ReactNode {
+  return text.split(/`([^`]+)`/).map((part, i) => (i % 2 ? <code key={i}>{part}</code> : part));
 }
 
 export function UserLink({ uid }: { uid?: string }): ReactNode {
@@ -66,7 +107,10 @@ export function Time({ ms, precise }: { ms?: number; precise?: boolean }): React
   if (!ms) return NONE;
   const time = new Date(ms);
   return (
-    <time dateTime={time.toISOString()} title={time.toString()}>
+    <time
+      dateTime={time.toISOString()}
+      title={time.toLocaleString(t('en', 'zh-CN'), { dateStyle: 'full', timeStyle: 'long' })}
+    >
       {localTime(time).slice(0, precise ? 23 : 19)}
     </time>
   );

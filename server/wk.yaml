@@ -282,6 +282,7 @@ webhook:
   #before_send:                   # moderation before delivery, see docs/features/moderation.md
   #  enabled: false
   #  http_addr: http://127.0.0.1:8090/moderate
+  #  secret: ""                   # signs these requests instead of webhook.secret
   #  timeout: 500ms
   #  on_timeout: deny             # or allow
   #  on_error: deny               # or allow

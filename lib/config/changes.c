@@ -111,11 +111,12 @@ void wk_changes_report(const wkim_config *c, wkim_config_report_fn report, void 
             changes_say(report, user, "upgrade: %s is not set, and is now %s instead of %s: %s",
                         row->key, changes_shown(wkim_config_get(c, row->key)),
                         changes_shown(row->old), row->effect);
-    if (!changes_had_defaults(c, "0.6") && !wk_preset(c, WK_PRESET_WUKONGIM2))
+    if (!changes_had_defaults(c, "0.6") && !wk_preset(c, WK_PRESET_WUKONGIM2) &&
+        !wk_preset(c, WK_PRESET_WUKONGIM3))
         changes_say(report, user,
                     "upgrade: compat: [wukongim2] (WK_COMPAT=wukongim2) keeps WuKongIM's limits, "
                     "channel types and demo, and lets /channel overwrite omitted flags. It opens "
-                    "no door, since each has its own key (docs/operations/migration.md#dialects)");
+                    "no door, since each has its own key (docs/operations/dialects.md)");
     if (!changes_had_defaults(c, "0.7"))
         changes_say(report, user,
                     "upgrade: the node behaves as 0.9.0 did with defaults: 0.7. CHANGELOG.md lists "
@@ -135,14 +136,59 @@ void wk_changes_report_files(const wkim_config *c, wkim_config_report_fn report,
                     wkim_config_get(c, "files.deleteAfter"));
 }
 
-/* Whether the dialect would give the key this value too. */
+static void changes_say_switch(const wkim_config *c, enum wk_compat which, const char *effect,
+                               wkim_config_report_fn report, void *user)
+{
+    const char *name = wk_compat_name(which);
+
+    if (wk_compat(c, which))
+        changes_say(report, user,
+                    "upgrade: compat has the switch %s: %s. To turn it off, list -%s, and remove "
+                    "that before you go back to 0.10.0",
+                    name, effect, name);
+}
+
+void wk_changes_report_dialect(const wkim_config *c, wkim_config_report_fn report, void *user)
+{
+    const bool signs = *wkim_config_get(c, "webhook.secret") ||
+                       *wkim_config_get(c, "webhook.before_send.secret");
+
+    if (signs)
+        changes_say_switch(c, WK_COMPAT_TIMED_SIGNATURE,
+                           "X-WK-Signature also covers X-WK-Timestamp, so first have your "
+                           "receivers accept both signatures",
+                           report, user);
+    changes_say_switch(c, WK_COMPAT_MUTING_DENY_LIST,
+                       "members on a deny list receive and read messages, so first remove those "
+                       "from their groups who must not",
+                       report, user);
+    changes_say_switch(c, WK_COMPAT_UNCHECKED_EDITS,
+                       "/message/update checks no author and asks no moderator unless it has "
+                       "enforce",
+                       report, user);
+    changes_say_switch(c, WK_COMPAT_STREAM_EVENTS_ONLY,
+                       "/message/event takes only stream.* events, from the sender of a stream",
+                       report, user);
+    changes_say_switch(c, WK_COMPAT_BOUND_COMMANDS,
+                       "/message/sync has only the commands of channels that /message/cmd/bind "
+                       "has bound",
+                       report, user);
+    if (wk_preset(c, WK_PRESET_WUKONGIM3) && !wkim_config_list(c, "clients.channelTypes", 0, NULL))
+        changes_say(report, user,
+                    "upgrade: with wukongim3, any user may write to the channel types 3 to 7 and "
+                    "9, and clients have no limits. clients.channelTypes: [1, 2, 9] requires a "
+                    "membership again (docs/operations/dialects.md#wukongim3)");
+}
+
+/* Whether a dialect would give the key this value too. */
 static bool changes_dialect_agrees(const wkim_config *c, const struct change *row)
 {
-    const struct wk_compat_value *value = wk_compat_values;
-
-    while (value->key && strcmp(value->key, row->key) != 0)
-        value++;
-    return value->key && wk_preset(c, WK_PRESET_WUKONGIM2);
+    for (const struct wk_compat_value *value = wk_compat_values; value->key; value++)
+        for (enum wk_preset preset = 0; preset < WK_PRESETS; preset++)
+            if (strcmp(value->key, row->key) == 0 && wk_preset(c, preset) &&
+                strcmp(value->selector, wk_preset_name(preset)) == 0)
+                return true;
+    return false;
 }
 
 void wk_changes_report_old_values(const wkim_config *c, wkim_config_report_fn report, void *user)

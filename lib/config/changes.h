@@ -13,6 +13,8 @@ bool wk_changes_default_is_new(const wkim_config *c, const char *key);
 void wk_changes_report(const wkim_config *c, wkim_config_report_fn report, void *user);
 /* Reports what the built-in files.deleteAfter, which 0.10.0 lacked, will do to attachments. */
 void wk_changes_report_files(const wkim_config *c, wkim_config_report_fn report, void *user);
+/* Likewise, for the rules that the dialects have gained since 0.10.0. */
+void wk_changes_report_dialect(const wkim_config *c, wkim_config_report_fn report, void *user);
 /* Reports, as notes, the keys that are set to what used to be their default. */
 void wk_changes_report_old_values(const wkim_config *c, wkim_config_report_fn report, void *user);
 #endif

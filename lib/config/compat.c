@@ -71,5 +71,5 @@ const char *wk_compat_item_problem(const char *item)
     if (compat_find(presets, item)->name || compat_find(switches, item + (item[0] == '-'))->name)
         return NULL;
     return "must be wukongim2, wukongim3, easySdk or a switch of wukongim3 "
-           "(docs/operations/migration.md#dialects)";
+           "(docs/operations/dialects.md)";
 }

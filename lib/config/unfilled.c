@@ -17,11 +17,30 @@
 #define UPPER "ABCDEFGHIJKLMNOPQRSTUVWXYZ"
 #define DIGITS "0123456789"
 
-/* The values that our manual, examples and wk.yaml show, and WuKongIM's default of jwt.secret.
- * test/api/test_secrets_unfilled.py looks for further ones in those files. */
-static const char *const samples[] = { "change-me", "change-me-too",   "a-long-random-secret",
-                                       "PASSWORD",  "secret_wukongim", "...",
-                                       "\u2026" };
+/* The values that our manual, examples and wk.yaml show, and then those of WuKongIM 2 and 3.
+ * test/api/test_secrets_unfilled.py looks for further ones in our files. */
+static const char *const samples[] = {
+    "change-me",
+    "change-me-too",
+    "a-long-random-secret",
+    "PASSWORD",
+    "...",
+    "\u2026",
+    "secret_wukongim",
+    "a1234567",
+    "change-me-now",
+    "wukongim-dev-manager-secret",
+    "the-same-secret-as-existing-nodes",
+    "replace-with-a-strong-password",
+    "replace-with-the-same-strong-password",
+    "replace-with-one-random-secret",
+    "replace-with-a-random-64-character-secret",
+    "replace-with-a-random-64-character-secret-before-production-use!",
+    "replace-with-the-same-random-64-character-secret",
+    "replace-with-strong-webhook-secret",
+    "replace-with-strong-before-send-secret",
+    "与现有节点相同的密钥",
+};
 
 static bool unfilled_begins(wkim_slice text, const char *start)
 {

@@ -65,7 +65,7 @@ static void body_notify_message(struct wk_buf *b, const struct wk_record *r, boo
     wkim_channel_id id;
     wkim_slice from = r->from_uid;
 
-    if (wk_slice_eq(from, WK_LIT(WKIM_SYSTEM_UID)))
+    if (!pair_ids && wk_slice_eq(from, WK_LIT(WKIM_SYSTEM_UID)))
         from = wk_slice(NULL, 0);
     wkim_channel_id_read(&id, r->channel_type, r->channel_id);
     /* Commands keep their suffix here. */

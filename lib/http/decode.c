@@ -28,7 +28,8 @@ int wk_decode_refuse(struct wk_req *r, const char *text)
     char wrapped[360];
     const char *detail = NULL;
     int decode = r->route->decode;
-    const char *type = decode >= WK_DECODE_B ? WK_TEXT_TYPE : WK_JSON_TYPE;
+    const bool is_text = decode >= WK_DECODE_B && !wk_req_options(r)->preset[WK_PRESET_WUKONGIM3];
+    const char *type = is_text ? WK_TEXT_TYPE : WK_JSON_TYPE;
 
     if (decode == WK_DECODE_A_FIXED || decode == WK_DECODE_B_FIXED) {
         detail = text;

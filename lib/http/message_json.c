@@ -80,12 +80,13 @@ static wkim_slice json_plain_channel(const wkim_message *m, wkim_slice uid)
     return m->channel_type == WKIM_CHANNEL_PERSON && peer.n ? peer : id.base;
 }
 
-static void json_put_message(struct wk_jsonbuf *b, const wkim_message *m, wkim_slice reader,
+static void json_put_message(struct wk_jsonbuf *b, const wkim_message *m, struct wk_reader reader,
                              int quoted)
 {
-    wkim_slice from = wk_message_json_from(m->from_uid);
-    wkim_slice channel = reader.n ? json_plain_channel(m, reader)
-                                  : wk_message_json_channel(m->channel_id, m->channel_type, from);
+    wkim_slice from = reader.is_version3 ? m->from_uid : wk_message_json_from(m->from_uid);
+    wkim_slice channel = reader.uid.n
+                             ? json_plain_channel(m, reader.uid)
+                             : wk_message_json_channel(m->channel_id, m->channel_type, from);
     char *p = wk_jsonbuf_room(
         b, FIXED_MAX + WK_JSON_BASE64_MAX(m->payload.n) + m->events.n +
                WK_JSON_STR_MAX(from.n + channel.n + m->client_msg_no.n + m->topic.n));
@@ -138,7 +139,7 @@ static void json_put_message(struct wk_jsonbuf *b, const wkim_message *m, wkim_s
 
 void wk_message_json(struct wk_jsonbuf *b, const wkim_message *m)
 {
-    json_put_message(b, m, (wkim_slice){NULL, 0}, 0);
+    json_put_message(b, m, (struct wk_reader){ .is_version3 = false }, 0);
 }
 
 static bool json_is_an_object(wkim_slice text)
@@ -172,14 +173,14 @@ void wk_message_json_add_extra(struct wk_jsonbuf *b, const wkim_message *m)
     wk_jsonbuf_lit(b, "}}");
 }
 
-void wk_message_json_for(struct wk_jsonbuf *b, const wkim_message *m, wkim_slice reader)
+void wk_message_json_for(struct wk_jsonbuf *b, const wkim_message *m, struct wk_reader reader)
 {
     json_put_message(b, m, reader, 0);
-    if (reader.n)
+    if (reader.uid.n)
         wk_message_json_add_extra(b, m);
 }
 
-void wk_message_json_update(struct wk_jsonbuf *b, const wkim_message *m, wkim_slice reader)
+void wk_message_json_update(struct wk_jsonbuf *b, const wkim_message *m, struct wk_reader reader)
 {
     json_put_message(b, m, reader, 1);
 }

@@ -6,6 +6,12 @@
 
 #include <wkim/update.h>
 
+/* For whom a message is shown. */
+struct wk_reader {
+    wkim_slice uid;   /* the user from whose side channels are named, or none */
+    bool is_version3; /* a back-end of WuKongIM 3, which sees the system account's uid */
+};
+
 /* The uid that is shown as the sender: "" for the system account. */
 wkim_slice wk_message_json_from(wkim_slice from_uid);
 /* The channel id that is shown.  The id of a person channel is stored as "a@b": the part that is
@@ -13,10 +19,10 @@ wkim_slice wk_message_json_from(wkim_slice from_uid);
  * sender.  Other types are shown as stored. */
 wkim_slice wk_message_json_channel(wkim_slice stored, uint8_t channel_type, wkim_slice shown_from);
 void wk_message_json(struct wk_jsonbuf *b, const wkim_message *m);
-/* The same with the channel as `reader` names it, unless that is empty. */
-void wk_message_json_for(struct wk_jsonbuf *b, const wkim_message *m, wkim_slice reader);
+/* The same with the channel as `reader` names it, unless that has no uid. */
+void wk_message_json_for(struct wk_jsonbuf *b, const wkim_message *m, struct wk_reader reader);
 /* The same with id and seq as decimal strings, and a person channel named by the reader's peer. */
-void wk_message_json_update(struct wk_jsonbuf *b, const wkim_message *m, wkim_slice reader);
+void wk_message_json_update(struct wk_jsonbuf *b, const wkim_message *m, struct wk_reader reader);
 /* The members that an edited or recalled message has, each after a comma. */
 void wk_message_json_version(struct wk_jsonbuf *b, const wkim_message *m);
 /* Adds `reactions` to the message just written.  They start at index *next, which is advanced. */

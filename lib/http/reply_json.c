@@ -22,7 +22,7 @@ static void json_add_thread(struct wk_jsonbuf *b, const wkim_thread *thread)
 }
 
 static void json_put_messages(struct wk_jsonbuf *b, const wkim_reply *r, size_t first, size_t n,
-                              const wkim_updates *counts, wkim_slice reader)
+                              const wkim_updates *counts, struct wk_reader reader)
 {
     size_t next = 0;
 
@@ -45,14 +45,15 @@ static void json_put_messages(struct wk_jsonbuf *b, const wkim_reply *r, size_t 
 }
 
 void wk_reply_json_messages(struct wk_jsonbuf *b, const wkim_reply *r, const wkim_updates *counts,
-                            wkim_slice reader)
+                            struct wk_reader reader)
 {
     json_put_messages(b, r, 0, wkim_reply_count(r), counts, reader);
 }
 
 /* The library's max_bytes cannot do this: it counts stored bytes, and drops the text of streamed
  * answers that do not fit.  Here they are measured as they will be sent, and stay whole. */
-static size_t json_count_fitting(const wkim_reply *r, wkim_slice reader, struct wk_page_limit limit)
+static size_t json_count_fitting(const wkim_reply *r, struct wk_reader reader,
+                                 struct wk_page_limit limit)
 {
     const size_t count = wkim_reply_count(r);
     struct wk_jsonbuf text;
@@ -72,18 +73,29 @@ static size_t json_count_fitting(const wkim_reply *r, wkim_slice reader, struct 
     return n ? n : 1;
 }
 
+/* Whether the page's last message lies next to the end that the request has named. */
+static bool json_reaches(const wkim_reply *r, uint64_t end)
+{
+    const size_t count = wkim_reply_count(r);
+
+    return count && end &&
+           (wkim_reply_message(r, 0)->message_seq == end + 1 ||
+            wkim_reply_message(r, count - 1)->message_seq == end - 1);
+}
+
 uint64_t wk_reply_json_range(struct wk_jsonbuf *b, uint64_t start, uint64_t end,
-                             const wkim_reply *r, const wkim_updates *counts, wkim_slice reader,
-                             struct wk_page_limit limit)
+                             const wkim_reply *r, const wkim_updates *counts,
+                             struct wk_reader reader, struct wk_page_limit limit)
 {
     const wkim_page *page = r ? wkim_reply_page(r) : NULL;
     const size_t count = r ? wkim_reply_count(r) : 0;
     const size_t n = r ? json_count_fitting(r, reader, limit) : 0;
     const size_t first = limit.descending ? count - n : 0;
+    const bool goes_on = page && page->more && !(reader.is_version3 && json_reaches(r, end));
 
     wk_jsonbuf_lit_u64(b, "\"start_message_seq\":", start);
     wk_jsonbuf_lit_u64(b, ",\"end_message_seq\":", end);
-    wk_jsonbuf_lit_u64(b, ",\"more\":", n < count || (page && page->more));
+    wk_jsonbuf_lit_u64(b, ",\"more\":", n < count || goes_on);
     wk_jsonbuf_lit(b, ",\"messages\":");
     json_put_messages(b, r, first, n, counts, reader);
     if (n == count)
@@ -108,7 +120,7 @@ void wk_reply_json_devices(struct wk_jsonbuf *b, const wkim_reply *r, const char
 }
 
 static void json_put_recents(struct wk_jsonbuf *b, const wkim_reply *r, size_t at, uint64_t n,
-                             wkim_slice reader)
+                             struct wk_reader reader)
 {
     wk_jsonbuf_lit(b, ",\"recents\":[");
     for (uint64_t i = 0; i < n; i++) {
@@ -152,7 +164,7 @@ void wk_reply_json_settings(struct wk_jsonbuf *b, const wkim_conversation_settin
 }
 
 void wk_reply_json_conversations(struct wk_jsonbuf *b, const wkim_reply *r,
-                                 const struct wk_req *req, wk_extras_fn *extras)
+                                 const struct wk_req *req, wkim_slice uid, wk_extras_fn *extras)
 {
     size_t n = wkim_reply_count(r);
 
@@ -166,7 +178,7 @@ void wk_reply_json_conversations(struct wk_jsonbuf *b, const wkim_reply *r,
         if (wk_conversation_has_settings(s->mute_until, s->pinned, s->extra.n))
             wk_reply_json_settings(b, s);
         extras(b, r, i, req);
-        json_put_recents(b, r, i, c->n_recents, req->user);
+        json_put_recents(b, r, i, c->n_recents, (struct wk_reader){ .uid = uid });
         wk_jsonbuf_char(b, ',');
     }
     wk_jsonbuf_chop(b, ',');

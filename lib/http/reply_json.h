@@ -3,7 +3,7 @@
 #ifndef WK_HTTP_REPLY_JSON_H
 #define WK_HTTP_REPLY_JSON_H
 
-#include "http/jsonbuf.h"
+#include "http/message_json.h"
 
 #include <jansson.h>
 #include <wkim/conversation.h>
@@ -13,7 +13,7 @@ struct wk_req;
 
 /* All messages of the answer as an array; with their reactions unless counts is NULL. */
 void wk_reply_json_messages(struct wk_jsonbuf *b, const wkim_reply *r, const wkim_updates *counts,
-                            wkim_slice reader);
+                            struct wk_reader reader);
 /* Ends a page early.  Zeros keep all of it. */
 struct wk_page_limit {
     size_t bytes;    /* of its messages as JSON, without reactions; one message always fits */
@@ -22,14 +22,15 @@ struct wk_page_limit {
 /* The members of an object that tell of a range: its ends, `more`, the messages.  r NULL: none.
  * Returns the message_seq with which the limit has ended the page, or 0 if all of it fits. */
 uint64_t wk_reply_json_range(struct wk_jsonbuf *b, uint64_t start, uint64_t end,
-                             const wkim_reply *r, const wkim_updates *counts, wkim_slice reader,
-                             struct wk_page_limit limit);
+                             const wkim_reply *r, const wkim_updates *counts,
+                             struct wk_reader reader, struct wk_page_limit limit);
 /* Appends further members of item i. */
 typedef void wk_extras_fn(struct wk_jsonbuf *b, const wkim_reply *r, size_t i,
                           const struct wk_req *req);
-/* All conversations of the answer as an array, each with its recent messages. */
+/* All conversations of the answer as an array, each with its recent messages.  `uid`, unless it is
+ * empty, is the user from whose side those name their channel. */
 void wk_reply_json_conversations(struct wk_jsonbuf *b, const wkim_reply *r,
-                                 const struct wk_req *req, wk_extras_fn *extras);
+                                 const struct wk_req *req, wkim_slice uid, wk_extras_fn *extras);
 /* All devices of the answer as an array of objects; `more` is the text of further members. */
 void wk_reply_json_devices(struct wk_jsonbuf *b, const wkim_reply *r, const char *more);
 

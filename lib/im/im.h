@@ -97,7 +97,7 @@ struct im_offline_row {
     uint32_t ticket;
     enum wk_class cls;
     uint64_t id;
-    bool unwanted; /* a typing signal: no list is made */
+    bool unwanted; /* no list is made, as for a typing signal */
     uint64_t repeat_cutoff; /* not 0: a new leader repeats it, with this cutoff (cutoff.h) */
 };
 struct im_offline_list {
@@ -124,7 +124,7 @@ struct im_client_rules {
     bool read_history;  /* clientApi.addr: users can make enforced reads themselves */
     bool self_service;  /* clientApi.selfService: typing and mentions have limits */
     bool admins_mute;   /* clients.adminsModerate */
-    bool deny_mutes;    /* the dialect wukongim2: members on the deny list still read and receive */
+    bool deny_mutes;    /* compat: members on the deny list still read and receive */
     bool public_info;   /* the dialect wukongim2: anybody may read an info channel */
     uint64_t live_copies_per_s; /* limits.roomCopiesPerSecond */
     bool types[UINT8_MAX + 1];
@@ -150,6 +150,9 @@ struct im_options {
     bool allowlist_off_of_person;
     struct im_client_rules clients;
     bool idempotent;
+    bool version3;              /* the effects of the dialect wukongim3 (config/compat.def) */
+    bool stream_events_only;    /* compat: streamEventsOnly */
+    bool bound_commands;        /* compat: boundCommands */
     uint64_t idle_channels_max; /* cached channel objects per slot */
     uint64_t fanout_bytes_max;  /* waiting for long lists; 0: its row in quota/shares.def */
     /* For simulations, in which work takes no time: pieces of heavy deliveries are tiny and so far

@@ -286,6 +286,12 @@ static int outbox_cut_pair(struct cutter *c, wkim_slice uid)
     return rc;
 }
 
+/* In WuKongIM 3, a muted member's conversation goes on.  Apply cannot ask for the dialect. */
+static bool outbox_denied_keep_chats(const struct im_outbox *o)
+{
+    return o->is && o->is->im->opt.version3 && o->is->im->opt.clients.deny_mutes;
+}
+
 /* Bytes that make no sense give no parts. */
 static int outbox_cut(struct cutter *c, wkim_slice body)
 {
@@ -298,6 +304,8 @@ static int outbox_cut(struct cutter *c, wkim_slice body)
     c->e = (struct im_effect_spec){ h.kind, h.bits, { h.type, h.id }, h.read_seq, h.now_ms };
     in.bad |= !im_channel_key_fits(&c->e.key);
     r->now_ms = h.now_ms;
+    if (c->e.kind == IM_EFFECT_SUSPEND && outbox_denied_keep_chats(c->outbox))
+        return WKIM_OK;
     r->op = c->e.kind == IM_EFFECT_ENSURE    ? IM_CONV_ENSURE
             : c->e.kind == IM_EFFECT_RENEW   ? IM_CONV_ERASE
             : c->e.kind == IM_EFFECT_PUSH    ? IM_PUSH_REGISTER

@@ -91,7 +91,8 @@ static void node_read_settings(struct wkim_node *n, const wkim_config *cfg)
     s->retry_on = node_number(cfg, "messageRetry.on");
     s->named_system_sender = node_number(cfg, "proto.namedSystemSender");
     s->easy_sdk = wk_compat(cfg, WK_COMPAT_EASY_SDK);
-    s->quiet_sends = s->backend_sends_read = wk_preset(cfg, WK_PRESET_WUKONGIM2);
+    s->version3 = wk_preset(cfg, WK_PRESET_WUKONGIM3);
+    s->quiet_sends = s->backend_sends_read = s->version3 || wk_preset(cfg, WK_PRESET_WUKONGIM2);
     s->fence_ms = node_number(cfg, "cluster.fenceTimeout");
     s->connections_max = node_number(cfg, "limits.maxConnections");
     wk_quota_configure(s->quotas, cfg);
@@ -237,8 +238,10 @@ static void node_meet_data(struct wkim_node *n)
         wk_changes_report(n->cfg, node_log_change, n);
     if (first_ms && wk_changes_default_is_new(n->cfg, "retention.forgetAfter"))
         n->forget_from_ms = first_ms + node_number(n->cfg, "retention.forgetAfter");
-    if (files_ms == now_ms)
+    if (files_ms == now_ms) {
         wk_changes_report_files(n->cfg, node_log_change, n);
+        wk_changes_report_dialect(n->cfg, node_log_change, n);
+    }
     if (files_ms && !wkim_config_is_set(n->cfg, "files.deleteAfter"))
         n->files_from_ms = files_ms + node_number(n->cfg, "files.deleteAfter");
 }
@@ -362,7 +365,7 @@ static struct im_client_rules node_client_rules(const wkim_config *cfg)
     const bool given_chats = !wkim_config_int(cfg, "clients.startChats");
     struct im_client_rules rules = { .listed = n > 0 || given_chats,
                                      .given_chats = given_chats,
-                                     .deny_mutes = is_version2,
+                                     .deny_mutes = wk_compat(cfg, WK_COMPAT_MUTING_DENY_LIST),
                                      .public_info = is_version2,
                                      .read_history = *wkim_config_get(cfg, "clientApi.addr"),
                                      .self_service = wkim_config_int(cfg, "clientApi.selfService"),
@@ -381,6 +384,15 @@ static struct im_client_rules node_client_rules(const wkim_config *cfg)
         rules.types[(uint8_t)strtoul(item, NULL, 10)] = true;
     }
     return rules;
+}
+
+static void node_set_dialect(struct im_options *o, const wkim_config *cfg)
+{
+    o->version3 = wk_preset(cfg, WK_PRESET_WUKONGIM3);
+    o->event_names_peer = wk_compat(cfg, WK_COMPAT_PEER_CHANNEL_IDS);
+    o->event_quotes_id = wk_compat(cfg, WK_COMPAT_STRING_EVENT_IDS);
+    o->stream_events_only = wk_compat(cfg, WK_COMPAT_STREAM_EVENTS_ONLY);
+    o->bound_commands = wk_compat(cfg, WK_COMPAT_BOUND_COMMANDS);
 }
 
 static int node_make_im(struct wkim_node *n, wkim_error *err)
@@ -436,8 +448,6 @@ static int node_make_im(struct wkim_node *n, wkim_error *err)
         .on_stored = wk_node_event_message,
         .on_hint_command =
             wkim_config_int(n->cfg, "clientApi.notifyCmd") ? wk_node_hint_command : NULL,
-        .event_names_peer = wk_compat(n->cfg, WK_COMPAT_PEER_CHANNEL_IDS),
-        .event_quotes_id = wk_compat(n->cfg, WK_COMPAT_STRING_EVENT_IDS),
         .on_changed = wk_node_event_change,
         .on_online = wk_node_event_online,
         .on_report = wk_node_report,
@@ -447,6 +457,7 @@ static int node_make_im(struct wkim_node *n, wkim_error *err)
         .user = n
     };
 
+    node_set_dialect(&o, n->cfg);
     int rc = wk_node_hook_setup(n, &o, err);
 
     if (rc == WKIM_OK)

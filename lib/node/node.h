@@ -243,6 +243,7 @@ struct wk_node_settings {
     bool easy_sdk;                 /* the switch easySdk */
     bool quiet_sends;              /* a back-end's message has a red dot only if it asks for one */
     bool backend_sends_read;       /* A send in a user's name marks the chat as read for them. */
+    bool version3;                 /* the dialect wukongim3 */
     uint64_t fence_ms;             /* 0: never */
     uint64_t connections_max;
     uint64_t client_memory;        /* of each shard */

@@ -26,7 +26,9 @@ struct wk_before_send {
     struct wk_curl_loop loop;
     const struct wk_log *log;
     char *url;
-    struct im_secret *secret;        /* the node's */
+    struct im_secret *secret;        /* the node's, or the next one */
+    struct im_secret own_secret;     /* webhook.before_send.secret */
+    bool signs_time;
     long timeout_ms;                 /* of libcurl */
     long active, window, window_max; /* requests under way, and how many may be */
     wkim_reply *waiting; /* the first offer beyond the window; others stay in their queue */
@@ -112,7 +114,8 @@ static void before_send_begin(struct wk_before_send *hook, wkim_reply *offer)
         const wkim_slice body = wk_buf_slice(&c->request);
         struct wk_out_signatures signatures;
 
-        if (!c->request.oom && wk_out_sign(&signatures, hook->secret, body) == 0 &&
+        if (!c->request.oom &&
+            wk_out_sign(&signatures, hook->secret, body, hook->signs_time) == 0 &&
             wk_curl_post(&c->curl, body, &signatures))
             return;
         before_send_recycle(hook, c);
@@ -200,7 +203,13 @@ static bool before_send_init(struct wk_before_send *hook, wkim_node *node, const
         return false;
     hook->url =
         wk_out_url(wkim_config_get(cfg, "webhook.before_send.http_addr"), "msg.before_send");
-    hook->secret = &node->webhook_secret;
+    const char *secret = wkim_config_get(cfg, "webhook.before_send.secret");
+    hook->own_secret = (struct im_secret){ PTHREAD_MUTEX_INITIALIZER, wk_strdup(secret),
+                                           wk_strdup("") };
+    if (!hook->own_secret.text || !hook->own_secret.previous)
+        return false;
+    hook->secret = *secret ? &hook->own_secret : &node->webhook_secret;
+    hook->signs_time = wkim_config_int(cfg, "compat.timedSignature");
     hook->timeout_ms = (long)wkim_config_int(cfg, "webhook.before_send.timeout");
     hook->allow_on_error = before_send_allows(cfg, "webhook.before_send.on_error");
     stage.timeout_ms = (uint32_t)hook->timeout_ms;
@@ -240,6 +249,8 @@ void wk_before_send_stop(struct wk_before_send *hook)
         before_send_free_check(before_send_get_check(hook));
     wkim_queue_free(hook->offers);
     wk_curl_loop_fini(&hook->loop);
+    wk_free(hook->own_secret.text);
+    wk_free(hook->own_secret.previous);
     wk_free(hook->url);
     wk_free(hook);
 }

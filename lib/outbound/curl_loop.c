@@ -315,7 +315,8 @@ static bool curl_loop_add_signature(struct wk_curl *c, const char *name, const c
 bool wk_curl_post(struct wk_curl *c, wkim_slice json, const struct wk_out_signatures *signatures)
 {
     if (signatures && (!curl_loop_add_signature(c, "X-WK-Signature", signatures->current) ||
-                       !curl_loop_add_signature(c, "X-WK-Signature-Next", signatures->next)))
+                       !curl_loop_add_signature(c, "X-WK-Signature-Next", signatures->next) ||
+                       !curl_loop_add_signature(c, "X-WK-Timestamp", signatures->timestamp)))
         return false;
     (void)curl_easy_setopt(c->easy, CURLOPT_POSTFIELDS, json.p);
     (void)curl_easy_setopt(c->easy, CURLOPT_POSTFIELDSIZE_LARGE, (curl_off_t)json.n);

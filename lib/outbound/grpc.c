@@ -176,7 +176,7 @@ static void grpc_take(struct wk_out_grpc *o, struct wk_out_job *job)
     c->taken_ms = (int64_t)wk_now_ms();
     c->rpc.tls = o->target.tls != NULL;
     c->rpc.timeout_ms = o->call_ms;
-    if (wk_out_sign(&c->signatures, o->secret, job->request.body) != 0) {
+    if (wk_out_sign(&c->signatures, o->secret, job->request.body, false) != 0) {
         grpc_finish(c, 0, "it cannot be signed");
         return;
     }

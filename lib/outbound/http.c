@@ -19,6 +19,7 @@ struct wk_out_http {
     struct wk_curl_loop loop;
     char *url[2]; /* by target; the second may be NULL */
     struct im_secret *secret; /* the node's */
+    bool signs_time;
     long timeout_ms;
     struct transfer *spare[SPARE_MAX]; /* handles that are set up but for the request */
     unsigned n_spare;
@@ -120,7 +121,7 @@ static void http_take(struct wk_out_http *o, struct wk_out_job *job)
                    (const char *)r->delivery.p);
     struct wk_out_signatures signatures;
 
-    if (wk_out_sign(&signatures, o->secret, r->body) != 0 || !http_aim(t, r) ||
+    if (wk_out_sign(&signatures, o->secret, r->body, o->signs_time) != 0 || !http_aim(t, r) ||
         !wk_curl_header(&t->curl, "Accept-Encoding: gzip") ||
         !wk_curl_header(&t->curl, "Accept:") ||
         (*signatures.current && !wk_curl_header(&t->curl, delivery)) ||
@@ -207,6 +208,8 @@ int wk_out_http_start(struct wk_out_http **out, const wkim_config *cfg, struct w
     if (o) {
         wk_out_inbox_init(&o->inbox);
         o->secret = secret;
+        /* WuKongIM has no msg.push, and wkim-push checks our own signature. */
+        o->signs_time = !push && wkim_config_int(cfg, "compat.timedSignature");
     }
     if (!o || wk_curl_loop_init(&o->loop, tls, HOST_CONNECTIONS_MAX) != 0 ||
         http_read_config(o, cfg, key) != 0) {

@@ -1,11 +1,12 @@
 #include "outbound/job.h"
 
-#include <openssl/evp.h>
-#include <openssl/hmac.h>
 #include <stdio.h>
 #include <string.h>
 
+#include "base/clock.h"
+#include "base/hex.h"
 #include "base/mem.h"
+#include "crypto/crypto.h"
 #include "node/node.h"
 
 void wk_out_inbox_init(struct wk_out_inbox *b)
@@ -51,20 +52,20 @@ void wk_out_inbox_fini(struct wk_out_inbox *b)
     (void)pthread_mutex_destroy(&b->lock);
 }
 
-static int job_sign(char out[WK_OUT_SIGNATURE_MAX], const char *secret, wkim_slice body)
+static void job_sign(char out[WK_OUT_SIGNATURE_MAX], const char *secret, const char *timestamp,
+                     wkim_slice body)
 {
-    unsigned char mac[EVP_MAX_MD_SIZE];
-    unsigned n = 0;
-    int at = snprintf(out, WK_OUT_SIGNATURE_MAX, "sha256=");
+    const wkim_slice parts[] = { wk_str(timestamp), wk_str(*timestamp ? "." : ""), body };
+    uint8_t mac[32];
+    char hex[2 * sizeof(mac) + 1] = "";
 
-    if (!HMAC(EVP_sha256(), secret, (int)strlen(secret), body.p, body.n, mac, &n))
-        return -1;
-    for (unsigned i = 0; i < n; i++)
-        at += snprintf(out + at, WK_OUT_SIGNATURE_MAX - (size_t)at, "%02x", mac[i]);
-    return 0;
+    wk_hmac_sha256(mac, wk_str(secret), parts, sizeof(parts) / sizeof(parts[0]));
+    wk_hex_lower(hex, mac, sizeof(mac));
+    (void)snprintf(out, WK_OUT_SIGNATURE_MAX, "sha256=%s", hex);
 }
 
-int wk_out_sign(struct wk_out_signatures *out, struct im_secret *secret, wkim_slice body)
+int wk_out_sign(struct wk_out_signatures *out, struct im_secret *secret, wkim_slice body,
+                bool timed)
 {
     /* Copies, so that a long body does not keep the other transports waiting for the lock. */
     (void)pthread_mutex_lock(&secret->lock);
@@ -73,10 +74,16 @@ int wk_out_sign(struct wk_out_signatures *out, struct im_secret *secret, wkim_sl
     char *next = changes ? wk_strdup(secret->text) : NULL;
     (void)pthread_mutex_unlock(&secret->lock);
 
-    out->current[0] = out->next[0] = '\0';
-    const bool failed = (signs && (!current || job_sign(out->current, current, body) != 0)) ||
-                        (changes && (!next || job_sign(out->next, next, body) != 0));
+    const bool failed = (signs && !current) || (changes && !next);
 
+    out->current[0] = out->next[0] = out->timestamp[0] = '\0';
+    if (signs && timed)
+        (void)snprintf(out->timestamp, sizeof(out->timestamp), "%llu",
+                       (unsigned long long)(wk_wall_ms() / 1000));
+    if (current)
+        job_sign(out->current, current, out->timestamp, body);
+    if (next)
+        job_sign(out->next, next, out->timestamp, body);
     wk_free(current);
     wk_free(next);
     return failed ? -1 : 0;

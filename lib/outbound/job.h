@@ -35,9 +35,11 @@ struct wk_out_job *wk_out_inbox_take(struct wk_out_inbox *b); /* in order, by `n
 #define WK_OUT_SIGNATURE_MAX 80
 struct wk_out_signatures {
     char current[WK_OUT_SIGNATURE_MAX], next[WK_OUT_SIGNATURE_MAX];
+    char timestamp[24]; /* Unix seconds, signed in front of the body with a full stop; or "" */
 };
 struct im_secret;
-/* Any thread.  0, or -1. */
-int wk_out_sign(struct wk_out_signatures *out, struct im_secret *secret, wkim_slice body);
+/* Any thread.  0, or -1.  Receivers refuse an old timestamp, so call it for each attempt. */
+int wk_out_sign(struct wk_out_signatures *out, struct im_secret *secret, wkim_slice body,
+                bool timed);
 
 #endif

@@ -30,11 +30,13 @@ static bool payload_kind_is_text(const json_t *o)
     return kind && strcmp(kind, "text") == 0;
 }
 
+/* An empty text erases or is dropped, so with further members it counts as any other JSON. */
 static const json_t *payload_text_of_snapshot(const json_t *o)
 {
     const json_t *text = json_object_get(o, "text");
-    return payload_kind_is_text(o) && json_object_size(o) == 2 && json_is_string(text) ? text
-                                                                                       : NULL;
+    const bool is_text = json_object_size(o) == 2 ? json_is_string(text) : json_string_length(text);
+
+    return payload_kind_is_text(o) && is_text ? text : NULL;
 }
 
 static uint8_t payload_reason_of(const json_t *v)
@@ -179,6 +181,22 @@ wkim_slice wk_event_payload_source(wkim_slice object, const char *name)
         depth -= *p == '}' || *p == ']';
     }
     return found;
+}
+
+bool wk_event_payload_has_more(wkim_slice snapshot)
+{
+    size_t depth = 0, members = 0;
+
+    for (size_t i = 0; i < snapshot.n; i++) {
+        const uint8_t *p = snapshot.p + i;
+
+        if (*p == '"')
+            i += wk_json_string_length(p, snapshot.n - i) - 1;
+        members += depth == 1 && *p == ':';
+        depth += *p == '{' || *p == '[';
+        depth -= *p == '}' || *p == ']';
+    }
+    return members > 2;
 }
 
 /* The unit of the escape \uXXXX at this place in a string, if it is a half of the given kind. */

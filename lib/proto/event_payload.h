@@ -12,7 +12,7 @@ struct wk_event_halves {
 
 struct wk_event_payload {
     bool text;          /* {"kind":"text","delta":"..."}: delta is the text */
-    bool text_snapshot; /* {"kind":"text","text":"..."} and nothing else: delta is the text */
+    bool text_snapshot; /* {"kind":"text","text":"...", ...}: delta is the text */
     bool no_delta;      /* with text: delta was null or missing, and counts as empty */
     bool bad_delta;     /* the kind is text, and delta is neither a string nor null */
     wkim_slice delta;
@@ -42,6 +42,8 @@ int wk_event_payload_mend_halves(wkim_slice *json, const char *name, struct wk_e
                                  struct wk_arena *arena);
 /* A member of a JSON object as it was written, which no parser keeps; empty if there is none. */
 wkim_slice wk_event_payload_source(wkim_slice object, const char *name);
+/* Whether the snapshot of a text has members beside its kind and its text. */
+bool wk_event_payload_has_more(wkim_slice snapshot);
 /* Whether the payload of an end has nothing but a snapshot, an end_reason and empty members. */
 bool wk_event_payload_only_ends(wkim_slice json);
 #endif

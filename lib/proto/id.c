@@ -152,6 +152,15 @@ void wk_channel_id_put(struct wk_buf *out, uint8_t type, wkim_slice name, wkim_s
         wk_buf_bytes(out, CMD_SUFFIX.p, CMD_SUFFIX.n);
 }
 
+bool wk_names_agent_pair(uint8_t type, wkim_slice name)
+{
+    wkim_channel_id id;
+
+    wkim_channel_id_read(&id, type, name);
+    return type == WKIM_CHANNEL_AGENT && id.n_uids == 2 && !id.command &&
+           wkim_uid_check(id.uids[0]) == WKIM_ID_FINE && wkim_uid_check(id.uids[1]) == WKIM_ID_FINE;
+}
+
 void wk_channel_id_put_command(struct wk_buf *out, const wkim_channel_id *id)
 {
     wk_buf_bytes(out, id->base.p, id->base.n);

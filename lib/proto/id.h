@@ -26,4 +26,6 @@ void wk_channel_id_put(struct wk_buf *out, uint8_t type, wkim_slice name, wkim_s
                        bool command);
 /* Appends the stored id of the channel's commands.  `id` may be that id already. */
 void wk_channel_id_put_command(struct wk_buf *out, const wkim_channel_id *id);
+/* Whether it names an agent channel as "user@agent". */
+bool wk_names_agent_pair(uint8_t type, wkim_slice name);
 #endif

@@ -195,8 +195,10 @@ static void check_upgrade(const wkim_config *cfg, const char *path, struct wk_pr
         return;
     if (!check_has_settled(cfg, WK_START_0_10))
         wk_changes_report(cfg, check_note, p);
-    if (!check_has_settled(cfg, WK_START_0_11))
+    if (!check_has_settled(cfg, WK_START_0_11)) {
         wk_changes_report_files(cfg, check_note, p);
+        wk_changes_report_dialect(cfg, check_note, p);
+    }
     wk_changes_report_old_values(cfg, check_note, p);
 }
 

@@ -102,7 +102,8 @@ int wk_session_accept(struct wk_session *s, uint64_t wall_ms)
     struct wk_handshake *h = s->handshake;
     struct wk_packet p = handshake_connack(s, WKIM_REASON_SUCCESS);
     char key[WK_BASE64_LEN(32)];
-    p.u.connack.time_diff = (int64_t)(wall_ms - (uint64_t)h->client_timestamp);
+    if (h->client_timestamp || !(s->dialect & WK_JSON_VERSION_3))
+        p.u.connack.time_diff = (int64_t)(wall_ms - (uint64_t)h->client_timestamp);
     p.u.connack.client_api = h->client_api;
     if (handshake_has_keys(s)) {
         wk_base64_encode(key, h->server_pub, sizeof(h->server_pub));

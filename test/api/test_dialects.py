@@ -74,10 +74,19 @@ class Settings(unittest.TestCase):
             self.assert_has(keys + "\ncompat: [wukongim2]", values)
         self.assert_has("compat: [wukongim2]\nlimits.sendPerSecond: 3", {**DIALECT, "limits.sendPerSecond": "3"})
 
-    def test_wukongim3_keeps_the_limits_unless_wukongim2_is_listed_too(self) -> None:
-        self.assert_has("compat: [wukongim3]", {**BUILT_IN, "channel.history": "joined"})
+    def test_wukongim3_lifts_the_limits_of_all_that_version_3_can_do(self) -> None:
+        ours = "demo.on", "proxyProtocol.trusted", "clients.groupAddsPerHour", "clients.emptyChatsPerHour", "files.bytesPerDay"
+        self.assert_has("compat: [wukongim3]", {**DIALECT, **{key: BUILT_IN[key] for key in ours}, "channel.history": "joined"})
         for both in "wukongim2, wukongim3", "wukongim3, wukongim2":
             self.assert_has(f"compat: [{both}]", {**DIALECT, "channel.history": "joined"})
+
+    def test_check_config_names_the_switches_that_change_a_server_of_the_last_release(self) -> None:
+        def named(compat: str) -> list[str]:
+            done = self.command(f"compat: [{compat}]\nwebhook.secret: 0123456789abcdef", "check-config")
+            return re.findall(r"upgrade: compat has the switch (\w+)", done.stdout + done.stderr)
+
+        self.assertEqual(named("wukongim3"), ["timedSignature", "mutingDenyList", "uncheckedEdits", "streamEventsOnly", "boundCommands"])
+        self.assertEqual([named("wukongim2"), named("wukongim2, -mutingDenyList"), named("")], [["mutingDenyList"], [], []])
 
     def test_no_dialect_opens_a_door(self) -> None:
         for names in "", *DIALECTS, ", ".join(DIALECTS):
@@ -113,10 +122,9 @@ class Behaviour(Node):
         info = self.ok("/channel/info?channel_id=room&channel_type=2")
         return {flag for flag in ("ban", "large", "allow_stranger") if info[flag]}
 
-    def test_only_wukongim2_alone_overwrites_omitted_flags(self) -> None:
+    def test_only_a_dialect_overwrites_omitted_flags(self) -> None:
         every = {"ban", "large", "allow_stranger"}
-        for compat, kept in (([], every), (["wukongim2"], {"large"}), (["wukongim3"], every),
-                             (["wukongim2", "wukongim3"], every), (["wukongim3", "wukongim2"], every)):
+        for compat, kept in (([], every), (["wukongim2"], {"large"}), (["wukongim3"], {"large"})):
             self.start(*compat)
             update = {**ROOM, "large": 1}
             for path, body in ("/channel", update), ("/channel/info", update), ("/channel/batch", {"channels": [update]}):
@@ -125,9 +133,9 @@ class Behaviour(Node):
                 self.assertEqual(self.flags(), kept, (compat, path))
             self.node.stop()
 
-    def test_only_wukongim2_lifts_the_rules_and_limits_of_clients(self) -> None:
+    def test_only_a_dialect_lifts_the_rules_and_limits_of_clients(self) -> None:
         limited = [BAD_TYPE, NOT_ALLOWED, NOT_ALLOWED, TOO_MANY]
-        for compat, expected in ([], limited), (["wukongim3"], limited), (["wukongim2"], [SENT] * 4):
+        for compat, expected in ([], limited), (["wukongim3"], [SENT] * 4), (["wukongim2"], [SENT] * 4):
             self.start(*compat)
             ann = self.login("ann", token="secret")
             reasons = [ann.say("ann|shop", 3, b"{}")["reasonCode"], ann.say("room", 2, b'{"type":1000}')["reasonCode"],

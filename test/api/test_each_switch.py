@@ -57,6 +57,45 @@ class Switches(Node):
     def test_checked_reads(self) -> None:
         self.check("checkedReads", lambda: self.node.post("/channel/messagesync", {**ROOM, "login_uid": "eve"})[0], 403, 400)
 
+    def test_unchecked_edits(self) -> None:
+        def edit_of_another_member() -> int:
+            edit = {**ROOM, "message_id": self.send("ann", wait=1)["message_idstr"], "payload": "WzFd", "expected_version": "0"}
+            return int(self.node.post("/message/update", {**edit, "login_uid": "bob", "request_id": "r", "expected_content_epoch": "0"})[0])
+
+        self.check("uncheckedEdits", edit_of_another_member, 403, 200)
+
+    def test_muting_deny_list(self) -> None:
+        def read_of_a_denied_member() -> int:
+            self.ok("/channel/blacklist_add", **ROOM, uids=["bob"])
+            return int(self.node.post("/channel/messagesync", {**ROOM, "login_uid": "bob"})[0])
+
+        self.check("mutingDenyList", read_of_a_denied_member, 403, 200)
+
+    def test_timed_signature(self) -> None:
+        hooks = self.hooks()
+
+        def has_timestamp() -> bool:
+            number = self.send("ann")["data"]["client_msg_no"]
+            heads = srv.wait_for(lambda: [head for head, body in hooks.all("msg.notify") if body[0]["client_msg_no"] == number])
+            return "X-WK-Timestamp" in heads[0]
+
+        self.check("timedSignature", has_timestamp, False, True, webhook={"httpAddr": hooks.url, "secret": "0123456789abcdef"})
+
+    def test_stream_events_only(self) -> None:
+        def event_of_an_own_type() -> int:
+            self.delta()
+            return int(self.node.post("/message/event", {**STREAM, "event_id": "2", "event_type": "note"})[0])
+
+        self.check("streamEventsOnly", event_of_an_own_type, 200, 400)
+
+    def test_bound_commands(self) -> None:
+        def commands() -> list[int]:
+            self.ok("/message/cmd/bind", **ROOM, uid="ann")
+            self.send("ann", sync_once=1, wait=1)
+            return [len(self.ok("/message/sync", uid=uid)) for uid in ("ann", "bob")]
+
+        self.check("boundCommands", commands, [1, 1], [1, 0])
+
     def test_peer_channel_ids(self) -> None:
         def id_in_the_history() -> Any:
             self.send("ann", "bob", 1, wait=1)

@@ -148,8 +148,10 @@ class Events(srv.Running, unittest.TestCase):
         server = self.ready()
         clients = [self.connect(server, "ann"), self.connect(server, "bob")]
         self.delta(server, "e1", "Hi", occurred_at=1700000000009)
+        self.delta(server, "e2", "!")
         for client in clients:
             one = client.wait("EVENT")
+            self.assertGreater(client.wait("EVENT")["timestamp"], 1700000000009)
             self.assertEqual((one["id"], one["event"], one["timestamp"]),
                              ("e1", "stream.delta", 1700000000009))
             data = json.loads(one["data"])

@@ -42,6 +42,25 @@ class Exact(test_streams.Case):
             self.assertEqual([self.event(number, kind="note") for number in ("pay", "reuse")], [200, 200])
         self.assertEqual(self.texts(), ["Pay 100 euros", "abbbb"])
 
+    def test_a_snapshot_keeps_its_further_members_until_its_text_changes(self) -> None:
+        def snapshots() -> list[Any]:
+            return [m["event_meta"]["events"][0]["snapshot"] for m in self.ok("/channel/messagesync", login_uid="ann")["messages"]]
+
+        cited = {**whole("final"), "sources": ["a"]}
+        snapshot, finish = ("snapshot", cited), ("finish", {"snapshot": cited})
+        cases = [([finish], cited), ([("close", {"snapshot": cited})], cited), ([snapshot, ("finish", {})], cited),
+                 ([snapshot, ("cancel", {})], cited), ([snapshot, ("delta", delta("!"))], whole("final!")),
+                 ([snapshot, ("finish", {"snapshot": whole("final")})], whole("final")), ([snapshot, ("snapshot", whole(""))], whole(""))]
+        self.begin()
+        for number, (events, _) in enumerate(cases):
+            self.open(str(number))
+            for kind, payload in ("delta", delta("draft")), *events:
+                self.assertEqual(self.event(str(number), kind=kind, payload=payload), 200)
+        for _ in "from memory", "from rows":
+            self.assertEqual(snapshots(), [expected for _, expected in cases])
+            self.assertEqual(self.texts()[:4], ["final"] * 4)
+            self.restart()
+
     def test_a_replay_after_a_crash_restores_what_was_lost(self) -> None:
         self.begin()
         self.open("m")
@@ -144,6 +163,8 @@ class Users(test_streams.Case):
                 ("delta", delta("sp"), "snapshot_required", ""), ("snapshot", whole("sp"), "open", "sp"),
                 ("snapshot", whole("spam"), "moderation_refused", "sp"), ("snapshot", whole("fail"), "unavailable", "sp"),
                 ("error", {"snapshot": whole("a"), "error": "spam"}, "moderation_refused", "sp"),
+                ("snapshot", {**whole("a"), "sources": "spam"}, "moderation_refused", "sp"),
+                ("finish", {"snapshot": {**whole("a"), "sources": "spam"}}, "moderation_refused", "sp"),
                 ("note", {"a": "darn"}, "moderation_refused", "sp"), ("snapshot", whole("darn"), "open", "*"),
                 ("finish", {"snapshot": whole("darn it")}, "closed", "* it"), ("snapshot", whole("late"), "closed", "* it")]:
             self.assertEqual((self.post("bot", kind, payload), self.texts()), (wanted, [text]), payload)

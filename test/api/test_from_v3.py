@@ -109,7 +109,7 @@ class Settings(Folder):
         lines = (f"{key} = {json.dumps(value, separators=(',', '='))}\n" for key, value in SETTINGS.items())
         (self.dir / "old.toml").write_text("".join(lines) + "[presence]\nroute_ttl = '90s'\n")
         convert = *TOOL, "config", "old.toml", "--out", "wk.yaml"
-        self.assertIn("not carried: [presence] route_ttl", self.command(0, *convert))
+        self.assertIn("not needed: [presence] route_ttl", self.command(0, *convert))
         self.assert_values(self.check(0, "-c", "wk.yaml"), {**MEANING, "rootDir": "old/wkim", "cluster.seed": "127.0.0.1:7011",
                                                             "messageRetry.on": "false", "proto.namedSystemSender": "true"})
         self.assertIn("exists", self.command(2, *convert))
@@ -140,6 +140,31 @@ class Settings(Folder):
             self.assertIn(name, said)
         self.assert_values(shown, {"proxyProtocol.trusted": "127.0.0.9/32", "webhook.before_send.timeout": "2s",
                                    "addr": "tcp://127.0.0.1:5100"})
+
+    def test_what_protects_or_deletes_is_carried(self) -> None:
+        hooks = "webhook = {secret = 'first-0123', before_send.secret = 'second-0123'}\n"
+        said, shown = self.convert(0, hooks + "channel = {message_retention_max_age = '90m', message_retention_physical_gc_enable = true}")
+        self.assert_values(shown, {"compat": "wukongim3 easySdk$", "retention.maxAge": "(0h90m|1h30m)"})
+        self.assertRegex((self.dir / "wk.yaml").read_text(), '(?s)secret: "first-0123".*before_send.*secret: "second-0123"')
+        self.assertIn("httpOpen: true", said)
+        self.convert(0, "channel.message_retention_max_age = '0s'")
+        (self.dir / "old.toml").write_text("node.id = 1\nchannel.message_retention_max_age = '720h'")
+        self.assertIn("only hid", self.command(1, *TOOL, "config", "old.toml", "--out", "hidden.yaml"))
+        self.assertIn("retention.on", self.check(78, "-c", "hidden.yaml"))
+
+    def test_a_setting_without_a_counterpart_is_reported_unless_it_changes_nothing(self) -> None:
+        (self.dir / "none").mkdir()
+        (self.dir / "old/plugins").mkdir(parents=True)
+        (self.dir / "old/plugins/filter.wkp").touch()
+        self.convert(0, "mqtt = {enable = false, workers = 3}\nmessage.system_uid = '____system'\nplugin.dir = 'none'")
+        self.convert(0, "node.data_dir = 'old'\nplugin.enable = false")
+        for line, name in (("mqtt.enable = true", "mqtt.enable"), ("message.system_uid = 'sys'", "message.system_uid"),
+                           ("node.data_dir = 'old'", "plugin.dir"), ("plugin.dir = 'elsewhere'", "plugin.dir"), ("log.novel = 0", "log.novel")):
+            self.assertIn("warning: " + name, self.convert(1, line)[0])
+
+    def test_its_published_secrets_are_refused(self) -> None:
+        for variables in {"WK_MANAGER_JWT_SECRET": "wukongim-dev-manager-secret"}, {"WK_MANAGER_USERS": json.dumps([{**ADMIN, "password": "a1234567"}])}:
+            self.assertIn("published sample", self.check(78, WK_COMPAT="wukongim3", **variables))
 
     def test_a_door_that_was_open_stays_closed_and_is_named(self) -> None:
         closed = {"tokenAuthOn": "true", "httpOpen": "false"}

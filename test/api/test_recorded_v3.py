@@ -8,7 +8,6 @@ import contextlib
 import hashlib
 import hmac
 import json
-import re
 import socket
 import struct
 import threading
@@ -175,12 +174,9 @@ class Replay(Transcript):
         return differences
 
 
-def without_duplicates(line: str) -> Json:
-    """WuKongIM repeats the members of a JSON-RPC result in snake_case, and has the `streamId` "0" in each message."""
-    step: Json = json.loads(line.replace('"streamId": "0", ', "").replace(', "streamId": "0"', ""))
-    result = step["response"]["body"].get("result") if "send" in step else None
-    for key in [key for key in result or () if re.search("_[a-z]", key)]:
-        del step["response"]["body"]["result"][key]
+def parse(line: str) -> Json:
+    """WuKongIM has the `streamId` "0" in each message, where we have none."""
+    step: Json = json.loads(line.replace('"streamId": "0", ', ""))
     return step
 
 
@@ -192,7 +188,7 @@ class Recorded(srv.Running, unittest.TestCase):
                    "before_send": {"enabled": True, "http_addr": hooks.url + "/before", "timeout": "20s"}}
         replay = Replay(self.serve({**OPTIONS, **({"webhook": webhook} if name in HOOKS else {})}, preset={}), hooks)
         self.addCleanup(lambda: [client.close() for client in replay.clients.values()])
-        steps = [without_duplicates(line) for line in (srv.VECTORS / "v3" / f"{name}.jsonl").read_text("utf-8").splitlines()]
+        steps = [parse(line) for line in (srv.VECTORS / "v3" / f"{name}.jsonl").read_text("utf-8").splitlines()]
         for step in steps:
             expected = set(EXPLAINED[name].get(str(step["step"]), {}).get("differs", []))
             differences = replay.play(step, expected)

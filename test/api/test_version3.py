@@ -1,5 +1,6 @@
 """compat: [wukongim3], and the requests of WuKongIM 3 that need no preset."""
 
+import hmac
 import json
 import unittest
 from typing import Any
@@ -49,7 +50,6 @@ class Preset(Node):
         self.ok("/channel/blacklist_add", **ROOM, uids=["bob"])
         refusals = self.send("eve"), self.send("bob"), self.send("ann", "nowhere"), self.send("", sender_uid="eve")
         self.assertEqual([r["reason"] for r in refusals], [3, 4, 5, 3])
-        self.assertEqual(self.send("ann", sync_once=1)["reason"], 11)  # A user's command needs clients.systemContent.
         self.assertEqual(self.history("ann", "setting"), [2])
         self.ok("/user/systemuids_add", uids=["help"])
         exempt = self.send("help"), self.send(""), self.send("eve", enforce=False), self.send("eve", device_id="____device")
@@ -78,7 +78,7 @@ class Preset(Node):
         self.assertEqual([found(), found(login_uid="eve", enforce=False)], [[1, 2]] * 2)
         self.assertEqual(self.refused("/messages", **ROOM, login_uid="eve", message_seqs=[1])[0], 400)
         self.assertEqual(self.refused("/messages", **ROOM, login_uid="eve", message_seqs=[1], enforce=True)[0], 403)
-        self.assertEqual(self.ok("/channel/messagesyncbatch", login_uid="eve", items=[ROOM])["items"][0]["messages"], [])
+        self.assertEqual(self.ok("/channel/messagesyncbatch", login_uid="eve", items=[ROOM], enforce=True)["items"][0]["messages"], [])
         self.ok("/channel/delete", **ROOM)
         self.assertEqual(self.ok("/conversation/list", uid="ann")["conversations"], [])
 
@@ -112,6 +112,7 @@ class Preset(Node):
         self.assertEqual((offline["channel_id"], offline["to_uids"]), ("bob@ann", ["ann"]))
         self.assertEqual(srv.wait_for(hooks.messages)[0]["channel_id"], "bob@ann")
         self.assertEqual(self.history("bob", "channel_id", "ann", 1), ["ann"])
+        self.ok("/message/cmd/bind", **ROOM, uid="bob")
         self.send("ann", sync_once=1)
         self.assertEqual(srv.wait_for(lambda: self.ok("/message/sync", uid="bob"))[0]["channel_id"], "room")
 
@@ -136,6 +137,51 @@ class Preset(Node):
         self.ok("/channel", **ROOM)
         self.ok("/channel/batch", channels=[ROOM])
         self.assertEqual(self.send("ann")["reason"], 24)
+
+    def test_the_list_is_paged_by_activation(self) -> None:
+        self.start("wukongim3", storage={"sync": False})
+        peers = [f"u{i:02}" for i in range(20)]
+        for peer in peers:
+            self.send(peer, "ann", 1)
+
+        def activation(peer: str) -> Any:
+            self.ok("/conversations/clearUnread", uid="ann", channel_id=peer, channel_type=1)
+            return [(row["channel_id"], row["active_at"]) for row in self.ok("/conversation/list", uid="ann", limit=2)["conversations"]]
+
+        activated = ["u03", "u17", "u09", "u19", "u00"]
+        for peer in activated:  # Two activations can fall into one millisecond.
+            srv.wait_for(lambda peer=peer: (first := activation(peer))[0][0] == peer and first[0][1] > first[1][1])
+        self.ok("/conversations/clearUnread", uid="ann", channel_id="nobody", channel_type=1)
+        for limit in 1, 3, 20:
+            page, listed = {"next_cursor": ""}, []
+            while "next_cursor" in page:
+                page = self.ok("/conversation/list", uid="ann", limit=limit, cursor=page["next_cursor"])
+                listed += [row["channel_id"] for row in page["conversations"]]
+            self.assertEqual(listed, activated[::-1] + [peer for peer in peers if peer not in activated])
+        self.assertEqual([row["channel_id"] for row in self.ok("/conversation/sync", uid="ann", msg_count=1)][:5], activated[::-1])
+
+    def test_each_attempt_is_signed_anew_and_the_moderator_has_its_own_secret(self) -> None:
+        hooks = receiver.Receiver()
+        self.addCleanup(hooks.close)
+        hooks.status = 500
+        moderator = {"enabled": True, "http_addr": hooks.url, "secret": "second", "on_error": "allow", "timeout": "20s"}
+        self.start("wukongim3", webhook={"httpAddr": hooks.url, "secret": "first", "focusEvents": ["msg.notify"], "before_send": moderator})
+        self.send("ann")
+        srv.wait_for(lambda: len({headers["X-WK-Timestamp"] for headers, _ in hooks.all("msg.notify", accepted=False)}) > 1)
+        secrets = set()
+        for path, headers, body, _ in list(hooks.requests):
+            secrets.add(secret := b"second" if "before_send" in path else b"first")
+            signed = headers["X-WK-Timestamp"].encode() + b"." + body
+            self.assertEqual(headers["X-WK-Signature"], "sha256=" + hmac.new(secret, signed, "sha256").hexdigest())
+        self.assertEqual(len(secrets), 2)
+
+    def test_an_edit_needs_a_reader_and_an_agent_answers_in_the_pair(self) -> None:
+        self.start("wukongim3")
+        edit = {**ROOM, "message_id": self.send("ann")["message_idstr"], "payload": "WzFd", "expected_version": "0", "request_id": "r",
+                "expected_content_epoch": "0"}
+        self.assertEqual(self.refused("/message/update", **edit, login_uid="eve"), (403, "channel_not_accessible"))
+        self.assertEqual(self.refused("/message/update", **edit, login_uid="bob", enforce=True), (403, "not_author"))
+        self.assertEqual([self.send(uid, "ann@bot", 11)["message_seq"] for uid in ("ann", "bot", "eve")], [1, 2, 0])
 
     def test_keys_and_switches_override_the_preset(self) -> None:
         self.start("wukongim3", "-checkedSends", channel={"createIfNoExist": True})

@@ -8,7 +8,7 @@ from pathlib import Path
 ROOT = Path(__file__).resolve().parents[2]
 PAGE = ROOT / "docs/reference/configuration.md"
 RELOAD_PAGE = ROOT / "docs/operations/monitoring.md"
-DIALECTS_PAGE = ROOT / "docs/operations/migration.md"
+DIALECTS_PAGE = ROOT / "docs/operations/dialects.md"
 STRING = r'"(?:\\.|[^"\\])*"'
 UNITS = {
     "INT": [("", 1)],
@@ -73,7 +73,7 @@ A `WK_` variable stops the start if it is misspelt, such as `WK_TOKEN_AUTH_ON`, 
 such as `WKIM_MANAGER_TOKEN`. The variables of WuKongIM 3 only warn without its dialect. On the command line, every unknown key is an error.
 """
 COMPATIBILITY = """\
-The key `compat` selects [WuKongIM's dialects](../operations/migration.md#dialects). A new app needs it only for
+The key `compat` selects [WuKongIM's dialects](../operations/dialects.md). A new app needs it only for
 [some EasySDKs](../features/sdks.md).
 """
 

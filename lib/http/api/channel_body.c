@@ -195,8 +195,9 @@ int wk_channel_body_set(struct wk_req *r, const struct wk_channel_body *b, const
     if (slows || (keeps && r->route->body == &wk_body_channel_info))
         keep |= body_if_omitted(json, "disband", WKIM_CHANNEL_FLAG_DISBAND);
     if (slows || keeps)
+        keep |= body_if_omitted(json, "send_ban", WKIM_CHANNEL_FLAG_SEND_BAN);
+    if (slows || !wk_req_has_dialect(r))
         keep |= body_if_omitted(json, "ban", WKIM_CHANNEL_FLAG_BAN) |
-                body_if_omitted(json, "send_ban", WKIM_CHANNEL_FLAG_SEND_BAN) |
                 body_if_omitted(json, "large", WKIM_CHANNEL_FLAG_LARGE) |
                 body_if_omitted(json, "allow_stranger", WKIM_CHANNEL_FLAG_ALLOW_STRANGER);
     if (body_sets_open_info(b))

@@ -56,12 +56,14 @@ static void command_render(struct wk_jsonbuf *b, const struct wk_http_call *c,
                            const wkim_reply *reply)
 {
     const struct cmd_body *body = c->req->state;
+    const struct wk_reader reader = {
+        wk_req_options(c->req)->cmd_legacy_id ? c->req->user : body->uid, wk_req_is_version3(c->req)
+    };
     size_t n = wkim_reply_count(reply);
 
     wk_jsonbuf_char(b, '[');
     for (size_t i = 0; i < n; i++) {
-        wk_message_json_for(b, wkim_reply_message(reply, i),
-                            wk_req_options(c->req)->cmd_legacy_id ? c->req->user : body->uid);
+        wk_message_json_for(b, wkim_reply_message(reply, i), reader);
         wk_jsonbuf_char(b, ',');
     }
     wk_jsonbuf_chop(b, ',');

@@ -10,8 +10,13 @@
 #include "http/reply_json.h"
 #include "http/route.h"
 #include "http/text.h"
+#include "node/service/client.h"
 
 #include <stddef.h>
+
+#define NS_PER_MS 1000000u
+/* In WuKongIM 3's list, the last page has a cursor too, which leads to an empty page. */
+#define END_CURSOR "end"
 
 struct list_body {
     wkim_slice uid, cursor;
@@ -24,6 +29,7 @@ struct list_body {
 struct list_call {
     struct wk_http_call call; /* first */
     uint32_t preview_bytes;
+    bool by_activation; /* it is WuKongIM 3's list */
 };
 
 #define F(name, kind) WK_FIELD(struct list_body, name, kind)
@@ -47,8 +53,10 @@ static const struct wk_field retry_fields[] = {
 WK_BODY(conversation_list, "conversationListReq", list_fields);
 WK_BODY(conversation_retry, "conversationRetryReq", retry_fields);
 
-static void conv_put_last_message(struct wk_jsonbuf *b, const wkim_message *whole, size_t max)
+static void conv_put_last_message(struct wk_jsonbuf *b, const wkim_message *whole,
+                                  const struct list_call *l)
 {
+    const bool names_system = wk_req_is_version3(l->call.req);
     struct wk_preview preview;
     const wkim_message *m = &preview.message;
 
@@ -57,14 +65,14 @@ static void conv_put_last_message(struct wk_jsonbuf *b, const wkim_message *whol
         wk_jsonbuf_lit(b, "null");
         return;
     }
-    b->failed |= wk_preview_init(&preview, whole, max) != WKIM_OK;
+    b->failed |= wk_preview_init(&preview, whole, l->preview_bytes) != WKIM_OK;
     wk_jsonbuf_lit(b, "{\"message_id\":");
     wk_jsonbuf_i64(b, m->message_id);
     wk_jsonbuf_lit(b, ",\"message_idstr\":\"");
     wk_jsonbuf_i64(b, m->message_id);
     wk_jsonbuf_lit_u64(b, "\",\"message_seq\":", m->message_seq);
     wk_jsonbuf_lit(b, ",\"from_uid\":");
-    wk_jsonbuf_str(b, wk_message_json_from(m->from_uid));
+    wk_jsonbuf_str(b, names_system ? m->from_uid : wk_message_json_from(m->from_uid));
     wk_jsonbuf_lit(b, ",\"client_msg_no\":");
     wk_jsonbuf_str(b, m->client_msg_no);
     wk_jsonbuf_lit_u64(b, ",\"server_timestamp_ms\":", m->timestamp_ms);
@@ -91,14 +99,14 @@ static void conv_put_one(struct wk_jsonbuf *b, const wkim_reply *reply, size_t i
     wk_jsonbuf_str(b, c->channel_id);
     wk_jsonbuf_lit_u64(b, ",\"channel_type\":", c->channel_type);
     if (c->state == WKIM_CONVERSATION_LIVE) {
-        wk_jsonbuf_lit_u64(b, ",\"active_at\":", c->active_ms);
+        wk_jsonbuf_lit_u64(b, ",\"active_at\":", c->active_ms * (l->by_activation ? NS_PER_MS : 1));
         wk_jsonbuf_lit_u64(b, ",\"read_seq\":", c->readed_to_msg_seq);
         wk_jsonbuf_lit_u64(b, ",\"deleted_to_seq\":", c->deleted_to_seq);
         wk_jsonbuf_lit(b, ",\"unread\":");
         wk_jsonbuf_i64(b, c->unread);
         wk_reply_json_settings(b, wkim_reply_conversation_settings(reply, i));
         wk_conv_extras(b, reply, i, l->call.req);
-        conv_put_last_message(b, wkim_reply_recent(reply, i, 0), l->preview_bytes);
+        conv_put_last_message(b, wkim_reply_recent(reply, i, 0), l);
     } else if (c->state == WKIM_CONVERSATION_DELETED) {
         wk_jsonbuf_lit_u64(b, ",\"deleted_to_seq\":", c->deleted_to_seq);
         wk_jsonbuf_lit_u64(b, ",\"deleted_at\":", c->updated_ms);
@@ -140,6 +148,8 @@ static void conv_render_list(struct wk_jsonbuf *b, const struct wk_http_call *c,
     if (cursor.n) {
         wk_jsonbuf_lit(b, ",\"next_cursor\":");
         wk_jsonbuf_str(b, cursor);
+    } else if (((const struct list_call *)c)->by_activation) {
+        wk_jsonbuf_lit(b, ",\"next_cursor\":\"" END_CURSOR "\"");
     }
     wk_jsonbuf_lit(b, cursor.n ? ",\"done\":false" : ",\"done\":true");
     wk_jsonbuf_lit_u64(b, ",\"coverage\":", coverage->coverage_ms);
@@ -201,11 +211,21 @@ void wk_api_conversation_list(struct wk_req *r)
                                          .cursor = b.cursor,
                                          .coverage_ms = (uint64_t)b.completed_coverage,
                                          .limit = (uint32_t)b.limit};
+    const bool by_activation = wk_req_is_version3(r);
+
+    if (by_activation && wk_text_equal(b.cursor, END_CURSOR)) {
+        wk_answer_text(r, 200, WK_JSON_TYPE,
+                       "{\"conversations\":[],\"deletes\":[],\"unresolved\":[],\"done\":true,"
+                       "\"coverage\":0,\"tombstones_retained_since\":0,\"reset_required\":false}");
+        return;
+    }
     struct wk_http_call *call = conv_call(r, &b);
 
     if (!call)
         return;
-    int rc = wkim_conversation_list(wk_req_node(r), &page, wk_req_queue(r), WKIM_TAG(call));
+    ((struct list_call *)call)->by_activation = by_activation;
+    const int rc = (by_activation ? wk_conversation_list_by_activation : wkim_conversation_list)(
+        wk_req_node(r), &page, wk_req_queue(r), WKIM_TAG(call));
 
     if (rc == WKIM_EINVAL)
         wk_answer_error(r, "cursor is not one of this uid");

@@ -1,5 +1,6 @@
 /* Conversations: sync, syncByChannels, channels, unread positions, delete. */
 #include "http/answer.h"
+#include "base/json.h"
 #include "http/api/enforce.h"
 #include "http/api/epoch.h"
 #include "http/api/channel_body.h"
@@ -91,7 +92,9 @@ WK_BODY(set_unread, "setUnreadReq", unread_fields);
 static void conversation_render(struct wk_jsonbuf *b, const struct wk_http_call *c,
                                 const wkim_reply *reply)
 {
-    wk_reply_json_conversations(b, reply, c->req, wk_conv_extras);
+    const wkim_slice uid = wk_req_reader(c->req, wk_json_member(c->req->root, "uid")).uid;
+
+    wk_reply_json_conversations(b, reply, c->req, uid, wk_conv_extras);
 }
 
 static void conversation_on_conversations(struct wk_http_call *c, const wkim_reply *reply)
@@ -297,13 +300,19 @@ static bool conversation_read_move(struct wk_req *r, enum wk_enforce_route route
         !wk_enforce_choose(r, route, &b.enforce, b.uid))
         return false;
     *out = (struct wk_conversation_move){ b.uid, b.channel_id, b.channel_type,
-                                          json_is_true(b.enforce), b.unread };
+                                          json_is_true(b.enforce), b.unread,
+                                          route == WK_ENFORCE_V2_READ && wk_req_is_version3(r) };
     return true;
 }
 
+/* For WuKongIM 3, a chat that the user may not read has nothing unread, which is no error. */
 static void conversation_on_marked(struct wk_http_call *c, const wkim_reply *reply)
 {
-    if (!wk_enforce_refused(c, reply))
+    const bool is_lenient = wk_req_is_version3(c->req) && !json_object_get(c->req->root, "enforce");
+
+    if (is_lenient && wkim_reply_refusal(reply))
+        wk_answer_ok(c->req);
+    else if (!wk_enforce_refused(c, reply))
         wk_answer_ok_if_gone(c, reply);
 }
 

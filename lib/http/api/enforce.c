@@ -40,9 +40,21 @@ bool wk_enforce_drop_user(struct wk_req *r, wkim_slice *login_uid, wkim_slice *c
     return copy != NULL;
 }
 
-wkim_slice wk_req_reader(const struct wk_req *r, wkim_slice uid)
+bool wk_req_is_version3(const struct wk_req *r)
 {
-    return !r->user.n && wk_req_options(r)->compat[WK_COMPAT_PEER_CHANNEL_IDS] ? uid : r->user;
+    return !r->user.n && wk_req_options(r)->preset[WK_PRESET_WUKONGIM3];
+}
+
+struct wk_reader wk_req_reader(const struct wk_req *r, wkim_slice uid)
+{
+    const bool names_peer = !r->user.n && wk_req_options(r)->compat[WK_COMPAT_PEER_CHANNEL_IDS];
+
+    return (struct wk_reader){ names_peer ? uid : r->user, wk_req_is_version3(r) };
+}
+
+bool wk_enforce_refuses_with_400(const struct wk_req *r, const json_t *enforce)
+{
+    return !enforce && wk_req_options(r)->compat[WK_COMPAT_CHECKED_READS];
 }
 
 bool wk_enforce_query(struct wk_req *r, enum wk_enforce_route route, bool *enforce)

@@ -2,6 +2,7 @@
 #ifndef WK_HTTP_API_ENFORCE_H
 #define WK_HTTP_API_ENFORCE_H
 
+#include "http/message_json.h"
 #include "http/request.h"
 
 /* Who has defined a route.  The dialect wukongim2 trusts the back-end on WuKongIM 2's reads. */
@@ -24,7 +25,11 @@ bool wk_enforce_drop_user(struct wk_req *r, wkim_slice *login_uid, wkim_slice *c
 wkim_slice wk_enforce_actor(const struct wk_req *r, wkim_slice login_uid, wkim_slice otherwise);
 /* Answers 403 and returns true if the access rule has refused the call. */
 bool wk_enforce_refused(struct wk_http_call *c, const wkim_reply *reply);
-/* The user from whose side a response names channels, or none. */
-wkim_slice wk_req_reader(const struct wk_req *r, wkim_slice uid);
+/* For whom a response shows messages, if the request names this user. */
+struct wk_reader wk_req_reader(const struct wk_req *r, wkim_slice uid);
+/* Whether a back-end of WuKongIM 3 asks.  The client API is ours, whatever the dialect. */
+bool wk_req_is_version3(const struct wk_req *r);
+/* Whether a refused read gets 400, as in WuKongIM 3, whose requests have no `enforce`. */
+bool wk_enforce_refuses_with_400(const struct wk_req *r, const json_t *enforce);
 
 #endif

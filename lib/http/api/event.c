@@ -106,7 +106,9 @@ static void event_on(struct wk_http_call *c, const wkim_reply *reply)
         return;
     }
     if (code == WKIM_ENOTFOUND) {
-        wk_answer_problem(c->req, 404, WK_JSON_TYPE, "message not found", NULL);
+        const bool is_bad = wk_req_options(c->req)->compat[WK_COMPAT_STREAM_EVENTS_ONLY];
+
+        wk_answer_problem(c->req, is_bad ? 400 : 404, WK_JSON_TYPE, "message not found", NULL);
         return;
     }
     if (code == WKIM_ECONFLICT) {

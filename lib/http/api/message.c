@@ -9,6 +9,7 @@
 #include "http/route.h"
 #include "http/text.h"
 #include "node/send/stages.h"
+#include "proto/id.h"
 
 #include <wkim/message.h>
 
@@ -153,6 +154,7 @@ static void message_begin_data(struct wk_jsonbuf *b, wkim_slice client_msg_no)
 
 struct send_state {
     int to_channel, wait;
+    wkim_slice client_msg_no;    /* as the request has it */
     struct wk_http_sends *sends; /* of its channel; NULL: one that is never paced */
 };
 
@@ -236,6 +238,10 @@ static void message_on_sent(struct wk_http_call *c, const wkim_reply *reply)
     wk_jsonbuf_cstr(&b, message_reason_text(c->req, reply));
     wk_jsonbuf_lit(&b, ",\"reason\":");
     wk_jsonbuf_i64(&b, wkim_reply_reason(reply));
+    if (as_result) {
+        wk_jsonbuf_lit(&b, ",\"client_msg_no\":");
+        wk_jsonbuf_str(&b, s->client_msg_no);
+    }
     if (!wk_req_has_dialect(c->req))
         wk_jsonbuf_member_cstr(&b, "code", outage ? "unavailable" : "send_refused");
     wk_jsonbuf_lit(&b, as_result ? ",\"message_id\":0,\"message_seq\":0}"
@@ -333,7 +339,7 @@ static wkim_send message_send_of(const struct wk_req *r, const struct send_body 
 
     if (b->is_stream == 1)
         setting |= WKIM_SETTING_STREAM;
-    if (b->topic.n)
+    if (b->topic.n && !wk_req_is_version3(r))
         setting |= WKIM_SETTING_TOPIC;
     return (wkim_send){ .size = sizeof(wkim_send),
                         .from_uid = message_unless_blank(b->from_uid),
@@ -353,13 +359,18 @@ static wkim_send message_send_of(const struct wk_req *r, const struct send_body 
 }
 
 /* The id of a person channel contains the sender, so one is needed. */
-static const char *message_name_problem(const struct send_body *b)
+static const char *message_name_problem(const struct wk_req *r, const struct send_body *b)
 {
-    const int name = wkim_channel_name_check(b->channel_id);
+    const bool wants_pair = wk_req_is_version3(r) && b->channel_type == WKIM_CHANNEL_AGENT;
+    const int name = wants_pair ? WKIM_ID_FINE : wkim_channel_name_check(b->channel_id);
     const int from = wk_text_blank(b->from_uid) ? WKIM_ID_FINE : wkim_uid_check(b->from_uid);
     const int pair =
         b->channel_type == WKIM_CHANNEL_PERSON || b->channel_type == WKIM_CHANNEL_AGENT;
 
+    if (wants_pair && !wk_names_agent_pair(b->channel_type, b->channel_id))
+        return "the channel_id of an agent channel must be user@agent";
+    if (wk_req_is_version3(r) && !b->channel_type)
+        return "channel_type must not be 0";
     if (name == WKIM_ID_SPECIAL)
         return ID_NOT_VALID;
     if (name == WKIM_ID_RESERVED)
@@ -449,7 +460,7 @@ void wk_api_message_send(struct wk_req *r)
         wk_answer_error(r, "无法处理发送消息请求！");
         return;
     }
-    const char *problem = has_channel ? message_name_problem(&b) : NULL;
+    const char *problem = has_channel ? message_name_problem(r, &b) : NULL;
 
     if (problem) {
         wk_answer_error(r, problem);
@@ -459,7 +470,8 @@ void wk_api_message_send(struct wk_req *r)
 
     if (!has_channel) {
         s.channel_id = (wkim_slice){NULL, 0};
-        s.client_msg_no = (wkim_slice){NULL, 0}; /* each command gets a new one */
+        if (!wk_req_is_version3(r))
+            s.client_msg_no = (wkim_slice){NULL, 0}; /* each command gets a new one */
         s.subscribers = b.subscribers.p;
         s.n_subscribers = b.subscribers.n;
     }
@@ -474,6 +486,7 @@ void wk_api_message_send(struct wk_req *r)
     }
     state->to_channel = has_channel;
     state->wait = b.wait == 1;
+    state->client_msg_no = b.client_msg_no;
     state->sends = message_sends_of(r, &s);
     r->state = state;
     /* Events on a stream message follow at once: they must find it.  With enforce, the caller asks

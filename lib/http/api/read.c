@@ -150,12 +150,6 @@ static void read_ask_range(struct wk_req *r)
                 wkim_message_sync(wk_req_node(r), &s->range, wk_req_queue(r), WKIM_TAG(&r->call)));
 }
 
-/* As WuKongIM 3 does, whose requests have no `enforce`. */
-static bool read_refuses_with_400(const struct wk_req *r, const json_t *enforce)
-{
-    return !enforce && wk_req_options(r)->compat[WK_COMPAT_CHECKED_READS];
-}
-
 void wk_api_messagesync(struct wk_req *r)
 {
     struct range_body b = {0};
@@ -164,7 +158,7 @@ void wk_api_messagesync(struct wk_req *r)
         return;
     if (wk_decode_object(r, &wk_body_messagesync, &b) != WKIM_OK)
         return;
-    b.refuses_with_400 = read_refuses_with_400(r, b.enforce);
+    b.refuses_with_400 = wk_enforce_refuses_with_400(r, b.enforce);
     if (!wk_enforce_choose(r, WK_ENFORCE_V2_READ, &b.enforce, b.login_uid))
         return;
     struct range_state *s = read_range_state(r, b.start_message_seq, b.end_message_seq);
@@ -301,7 +295,8 @@ static int read_by_seq(const void *a, const void *b)
 static void read_render_sorted(struct wk_jsonbuf *b, const struct wk_http_call *c,
                                const wkim_reply *reply)
 {
-    const wkim_message **sorted = ((const struct range_state *)c->req->state)->sorted;
+    const struct range_state *s = c->req->state;
+    const wkim_message **sorted = s->sorted;
     const size_t n = wkim_reply_count(reply);
 
     for (size_t i = 0; i < n; i++)
@@ -311,7 +306,7 @@ static void read_render_sorted(struct wk_jsonbuf *b, const struct wk_http_call *
     for (size_t i = 0; i < n; i++) {
         if (i && sorted[i]->message_seq == sorted[i - 1]->message_seq)
             continue;
-        wk_message_json(b, sorted[i]);
+        wk_message_json_for(b, sorted[i], wk_req_reader(c->req, s->body.login_uid));
         wk_jsonbuf_char(b, ',');
     }
     wk_jsonbuf_chop(b, ',');
@@ -323,7 +318,7 @@ static void read_on_found(struct wk_http_call *c, const wkim_reply *reply)
 {
     struct wk_req *r = c->req;
     struct range_state *s = r->state;
-    const bool sorts = wk_req_options(r)->preset[WK_PRESET_WUKONGIM3] && !wk_req_is_client(r);
+    const bool sorts = wk_req_is_version3(r);
 
     if (wkim_reply_code(reply) == WKIM_ETOOBIG && wk_answer_bytes_max(r)) {
         wk_answer_too_long(r);
@@ -348,7 +343,7 @@ void wk_api_messages(struct wk_req *r)
         return;
     if (wk_decode_object(r, &wk_body_messages_read, &b) != WKIM_OK)
         return;
-    const bool refuses_with_400 = read_refuses_with_400(r, b.enforce);
+    const bool refuses_with_400 = wk_enforce_refuses_with_400(r, b.enforce);
 
     if (!wk_enforce_choose(r, WK_ENFORCE_V2_READ, &b.enforce, b.login_uid))
         return;
@@ -357,10 +352,15 @@ void wk_api_messages(struct wk_req *r)
     if (!s)
         return;
     s->body.refuses_with_400 = refuses_with_400;
+    s->body.login_uid = b.login_uid;
     const bool lacks_user = b.channel_type == WKIM_CHANNEL_PERSON && wk_text_blank(b.login_uid);
 
     if (lacks_user && !wk_req_has_dialect(r)) {
         wk_answer_invalid(r, "login_uid", "login_uid is required with channel_type 1");
+        return;
+    }
+    if (wk_req_is_version3(r) && wk_find_body_names(&b) == 0) {
+        wk_answer_error(r, "message_seqs, message_ids or client_msg_nos must name a message");
         return;
     }
     if (lacks_user || wk_find_body_names(&b) == 0) {

@@ -58,7 +58,8 @@ struct many {
     /* What follows is not decoded. */
     struct wk_many many;
     wkim_slice reader; /* on the client port */
-    wkim_slice viewer; /* wk_req_reader */
+    struct wk_reader viewer;
+    bool refuses_with_400;
     struct item *list;
     size_t n;
     struct wk_jsonbuf *out; /* one per channel, freed with the request */
@@ -162,7 +163,7 @@ static void many_put_synced(struct wk_jsonbuf *b, const struct many *m, size_t i
     else if (m->order_by_last == 1)
         many_put_backwards(b, &m->list[i], reply);
     else
-        wk_reply_json_messages(b, reply, NULL, m->reader);
+        wk_reply_json_messages(b, reply, NULL, (struct wk_reader){ .uid = m->reader });
     wk_jsonbuf_lit(b, ",\"user_last_msg_seq\":");
     wk_jsonbuf_u64(b, m->own[i]);
     wk_jsonbuf_lit(b, cut ? ",\"more\":1}" : "}");
@@ -186,11 +187,14 @@ static void many_drop_heavy(struct many *m)
 static void many_put_ranged(struct wk_jsonbuf *b, const struct many *m, const struct item *it,
                             const wkim_reply *reply, const char *error)
 {
+    struct wk_reader viewer = m->viewer;
+
+    if (viewer.uid.n && it->login_uid.n)
+        viewer.uid = it->login_uid;
     many_put_key(b, it);
     wk_jsonbuf_char(b, ',');
-    (void)wk_reply_json_range(
-        b, it->start_message_seq, it->end_message_seq, reply, it->reactions.counts,
-        m->viewer.n && it->login_uid.n ? it->login_uid : m->viewer, (struct wk_page_limit){ 0 });
+    (void)wk_reply_json_range(b, it->start_message_seq, it->end_message_seq, reply,
+                              it->reactions.counts, viewer, (struct wk_page_limit){ 0 });
     wk_view_put_through(b, it->chosen, reply, 0);
     if (error) {
         wk_jsonbuf_lit(b, ",\"error\":");
@@ -322,7 +326,9 @@ static void many_on_range(struct wk_http_call *c, const wkim_reply *reply)
         many_take_page(c, reply);
         return;
     }
-    if (code == WKIM_ENOTFOUND || wkim_reply_refusal(reply))
+    if (m->refuses_with_400 && wkim_reply_refusal(reply))
+        wk_answer_coded(r, 400, wkim_reply_refusal(reply), wkim_reply_refusal(reply));
+    else if (code == WKIM_ENOTFOUND || wkim_reply_refusal(reply))
         many_put_empty(m, c->index, wkim_reply_refusal(reply));
     else if (!m->own)
         many_put_empty(m, c->index, wkim_strerror(code));
@@ -420,6 +426,7 @@ static void many_start(struct wk_req *r, struct many *m, const struct wk_objects
 {
     if (!wk_decode_at_most(r, own ? "channels" : "items", list->n, CHANNELS_MAX))
         return;
+    m->refuses_with_400 = !own && wk_enforce_refuses_with_400(r, m->enforce);
     if (!wk_enforce_choose(r, own ? WK_ENFORCE_V2_READ : WK_ENFORCE_OURS, &m->enforce,
                            own ? m->uid : m->login_uid) ||
         (json_is_true(m->enforce) && !many_has_one_reader(r, m, list)))

@@ -107,6 +107,45 @@ static wkim_edit update_edit_of(const struct update_body *b, int64_t window_ms)
                         .window_ms = (uint64_t)window_ms };
 }
 
+static void update_edit(struct wk_req *r)
+{
+    const struct update_body *b = r->state;
+    wkim_edit edit = update_edit_of(b, wk_req_options(r)->edit_window_ms);
+
+    edit.clear_file_ids = b->file_ids.p != NULL;
+    wk_coded_call(r, update_on_edited,
+                  wkim_message_edit(wk_req_node(r), &edit, wk_req_queue(r), WKIM_TAG(&r->call)));
+}
+
+static void update_on_readable(struct wk_http_call *c, const wkim_reply *reply)
+{
+    struct update_body *b = c->req->state;
+
+    if (wk_enforce_refused(c, reply) || wk_coded_failed(c, reply))
+        return;
+    b->enforce = json_false();
+    if (wkim_reply_count(reply))
+        update_edit(c->req);
+    else
+        wk_answer_coded(c->req, 404, "message_not_found", "message_not_found");
+}
+
+/* WuKongIM 3 leaves it to the back-end who may edit, and only checks that they can read. */
+static void update_edit_if_readable(struct wk_req *r, const struct update_body *b)
+{
+    const int64_t id = (int64_t)b->message_id.value;
+    const wkim_message_find find = { .size = sizeof(find),
+                                     .login_uid = b->login_uid,
+                                     .channel_id = b->channel_id,
+                                     .channel_type = b->channel_type,
+                                     .enforce = true,
+                                     .ids = &id,
+                                     .n_ids = 1 };
+
+    wk_coded_call(r, update_on_readable,
+                  wkim_message_get(wk_req_node(r), &find, wk_req_queue(r), WKIM_TAG(&r->call)));
+}
+
 void wk_api_message_update(struct wk_req *r)
 {
     if (!wk_epoch_ready(r))
@@ -115,11 +154,11 @@ void wk_api_message_update(struct wk_req *r)
 
     if (!b)
         return;
-    wkim_edit edit = update_edit_of(b, wk_req_options(r)->edit_window_ms);
-
-    edit.clear_file_ids = b->file_ids.p != NULL;
-    wk_coded_call(r, update_on_edited,
-                  wkim_message_edit(wk_req_node(r), &edit, wk_req_queue(r), WKIM_TAG(&r->call)));
+    if (!b->enforce && b->login_uid.n && !r->user.n &&
+        wk_req_options(r)->compat[WK_COMPAT_UNCHECKED_EDITS])
+        update_edit_if_readable(r, b);
+    else
+        update_edit(r);
 }
 
 void wk_api_message_revoke(struct wk_req *r)
@@ -274,7 +313,8 @@ static void update_render_page(struct wk_jsonbuf *b, const struct wk_http_call *
 
     wk_jsonbuf_lit(b, "{\"updates\":[");
     for (size_t i = 0; (m = wkim_reply_message(reply, i)); i++) {
-        wk_message_json_update(b, m, body->login_uid);
+        wk_message_json_update(b, m,
+                               (struct wk_reader){ body->login_uid, wk_req_is_version3(c->req) });
         if (c->req->user.n)
             wk_message_json_add_extra(b, m);
         if (include & WKIM_INCLUDE_REACTIONS)

@@ -161,6 +161,8 @@ static void command_read_rows(struct im_slot *is, struct wk_call *c)
         const struct wk_channel_key key = { it->type, im_conv_view_id(v, it) };
         it->slot = im_channel_slot(wk_slot_cluster(is->slot), key.type, key.id);
         it->head.newest_seq = it->from = it->row.read_seq + 1; /* unless it can be ranked */
+        it->omit = is->im->opt.bound_commands && !it->row.activated &&
+                   key.type != WKIM_CHANNEL_TEMP;
         if (s->wrapped && wk_slice_cmp(im_conv_name(&k, &key), wk_buf_slice(&s->start)) > 0) {
             v->n = i;
             wk_buf_clear(&v->account.after);
@@ -369,7 +371,7 @@ static void command_heads_done(struct wk_scatter *heads)
 static bool command_needs_access(const struct im_conv_item *it)
 {
     return it->type != WKIM_CHANNEL_TEMP && it->type != WKIM_CHANNEL_PERSON &&
-           !it->row.activated && it->head.newest_seq >= it->from;
+           !it->row.activated && !it->omit && it->head.newest_seq >= it->from;
 }
 
 static void command_access_done(struct wk_scatter *access)

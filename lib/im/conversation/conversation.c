@@ -210,7 +210,8 @@ struct position {
     struct wk_channel_key key;
     uint8_t kind;
     uint64_t n, now_ms, last;
-    bool open;
+    bool open;    /* of a command */
+    bool forward; /* of a request: im_conv_forward_put */
 };
 
 static int conversation_decode(struct position *p, wkim_slice in, bool with_last)
@@ -223,7 +224,8 @@ static int conversation_decode(struct position *p, wkim_slice in, bool with_last
     p->n = wk_cursor_u64(&c);
     p->now_ms = wk_cursor_u64(&c);
     p->last = with_last ? wk_cursor_u64(&c) : 0;
-    p->open = wk_cursor_left(&c);
+    p->open = with_last && wk_cursor_left(&c);
+    p->forward = !with_last && wk_cursor_left(&c);
     return c.bad || !wk_uid_fits(p->uid) ? WKIM_EPROTO : WKIM_OK;
 }
 
@@ -298,6 +300,36 @@ struct ask {
     struct wk_call *waiting;
 };
 
+static void conversation_encode(struct wk_buf *out, const struct position *p)
+{
+    wk_buf_str(out, p->uid);
+    im_channel_key_encode(out, p->key.type, p->key.id);
+    wk_buf_u8(out, p->kind);
+    wk_buf_u64(out, p->n);
+    wk_buf_u64(out, p->now_ms);
+    wk_buf_u64(out, p->last);
+    if (p->open)
+        wk_buf_u8(out, true);
+}
+
+/* As in WuKongIM 3, the conversation is activated if the user has it.  An unread count becomes a
+ * clearing up to an earlier message, which never moves the position back. */
+static void conversation_move_forward(struct im_slot *is, struct position *p)
+{
+    struct wk_row_conversation row;
+    struct position show = *p;
+    struct wk_buf in = WK_BUF_INIT;
+
+    show.kind = IM_CONV_SHOW;
+    conversation_encode(&in, &show);
+    if (!in.oom && im_conv_get(is, p->uid, &p->key, &row) == WKIM_OK)
+        im_propose_ahead(is, IM_CONV_POSITION, wk_buf_slice(&in));
+    wk_buf_fini(&in);
+    p->last = p->n < p->last ? p->last - p->n : 0;
+    p->kind = IM_CONV_CLEAR;
+    p->n = 0;
+}
+
 static void conversation_asked(struct wk_call *c)
 {
     struct ask *a = WK_CONTAINER(c, struct ask, call);
@@ -317,14 +349,12 @@ static void conversation_asked(struct wk_call *c)
     struct wk_buf in = WK_BUF_INIT;
     struct position p;
     (void)conversation_decode(&p, wk_blob_slice(w->in), false); /* checked by the handler */
-    wk_buf_str(&in, p.uid);
-    im_channel_key_encode(&in, p.key.type, p.key.id);
-    wk_buf_u8(&in, p.kind);
-    wk_buf_u64(&in, p.n < last ? p.n + gaps : p.n); /* the log counts sequence numbers */
-    wk_buf_u64(&in, p.now_ms);
-    wk_buf_u64(&in, last);
-    if (open)
-        wk_buf_u8(&in, true);
+    p.n = p.n < last ? p.n + gaps : p.n; /* the log counts sequence numbers */
+    p.last = last;
+    p.open = open;
+    if (p.forward)
+        conversation_move_forward(is, &p);
+    conversation_encode(&in, &p);
     im_propose_next(is, w, IM_CONV_POSITION, &in);
 }
 

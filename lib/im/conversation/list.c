@@ -1,8 +1,13 @@
 /* /conversation/list: the conversations of a user in pages, in the order of their rows, so that a
- * page boundary stays where it is whatever is sent meanwhile.  With `since` only what changed. */
+ * page boundary stays where it is whatever is sent meanwhile.  With `since` only what changed.
+ *
+ * WuKongIM 3's list is in the order of activation instead, for which there is no index.  Each of
+ * its pages scans the user's rows, but asks only about the channels of the best ones. */
 #include "im/conversation/view.h"
+#include <sys/param.h>
 #include <wkim/conversation.h>
 #include "cluster/confirm.h"
+#include "im/conversation/version3.h"
 
 #define LIMIT_DEFAULT 100
 #define LIMIT_MAX WKIM_CONVERSATION_PAGE_MAX
@@ -15,6 +20,8 @@ struct list {
     struct wk_channel_key after; /* borrowed from call->in; empty id: from the first */
     uint64_t n_named;
     wkim_slice named;            /* repeated key */
+    bool by_activation;          /* it is WuKongIM 3's list */
+    uint64_t after_ms;           /* then: the activation of `after` */
     bool more;                   /* rows are left behind those in the view */
     struct wk_buf gone;          /* repeated (key, u64 ms): tombstones of this page */
 };
@@ -39,6 +46,47 @@ static int list_read_page(struct list *l)
         im_account_seek(a, &l->after);
     const int rc = im_conv_view_next(&l->view);
     l->more = a->after.n != 0;
+    return rc;
+}
+
+static void list_keep_best(struct list *l)
+{
+    im_conv_view_sort_by_activation(&l->view);
+    l->more |= l->view.n > l->limit;
+    l->view.n = l->view.n > l->limit ? l->limit : l->view.n;
+}
+
+/* Rows come in the order of their names, which also orders those of one activation. */
+static int list_offer(void *arg, const struct wk_channel_key *key,
+                      const struct wk_row_conversation *row)
+{
+    struct list *l = arg;
+    const uint64_t ms = im_conv_activation_ms(row);
+    struct wk_key name, after;
+
+    if (l->after.id.n && ms > l->after_ms)
+        return 0;
+    if (l->after.id.n && ms == l->after_ms &&
+        wk_slice_cmp(im_conv_name(&name, key), im_conv_name(&after, &l->after)) <= 0)
+        return 0;
+    if (l->view.n == l->view.max)
+        list_keep_best(l);
+    if (l->more && ms <= im_conv_activation_ms(&l->view.items[l->limit - 1].row))
+        return 0;
+    return im_conv_view_add(&l->view, key, row);
+}
+
+static int list_read_by_activation(struct list *l)
+{
+    struct im_conv_view *v = &l->view;
+
+    v->n = v->text.n = 0;
+    v->max = 2 * (size_t)l->limit;
+    l->more = false;
+    v->account.from[IM_ORDER_LISTED] = IM_FRONT;
+    wk_buf_clear(&v->account.after);
+    const int rc = im_account_next(&v->account, SIZE_MAX, list_offer, l);
+    list_keep_best(l);
     return rc;
 }
 
@@ -81,6 +129,11 @@ static int list_read_named(struct list *l)
     return cur.bad ? WKIM_EPROTO : rc;
 }
 
+static bool list_has_deletes(const struct list *l)
+{
+    return l->view.since_ms || l->n_named || l->by_activation;
+}
+
 /* Reader thread, or a small read. */
 static void list_read_rows(struct im_slot *is, struct wk_call *c)
 {
@@ -91,10 +144,10 @@ static void list_read_rows(struct im_slot *is, struct wk_call *c)
     if (l->n_named)
         rc = list_read_named(l);
     else if (!is->im->opt.conversations_off)
-        rc = list_read_page(l);
+        rc = l->by_activation ? list_read_by_activation(l) : list_read_page(l);
     if (rc >= 0 && !l->n_named)
         rc = im_left_read(is, l->view.uid, &l->kept_since_ms,
-                          l->view.since_ms && !l->after.id.n ? list_gone_found : NULL, l);
+                          list_has_deletes(l) && !l->after.id.n ? list_gone_found : NULL, l);
     if (rc >= 0 && !l->n_named)
         rc = im_conv_view_date(&l->view);
     if (rc >= 0 && !l->n_named && l->view.since_ms)
@@ -109,10 +162,12 @@ static void list_read_rows(struct im_slot *is, struct wk_call *c)
     l->view.rc = rc < 0 ? rc : l->gone.oom ? WKIM_ENOMEM : WKIM_OK;
 }
 
-static void list_choose(struct im_conv_item *it, const struct im_conv_view *v)
+static void list_choose(struct im_conv_item *it, const struct list *l)
 {
+    const struct im_conv_view *v = &l->view;
+
     it->from = it->row.deleted_seq + 1;
-    it->omit = im_conv_view_hidden(v, it);
+    it->omit = !l->by_activation && im_conv_view_hidden(v, it);
     const struct wk_channel_key key = { it->type, im_conv_view_id(v, it) };
     if (!it->omit) /* a slot that has failed is not waited for again */
         it->omit = it->unresolved = im_account_slot_code(&v->account, &key) != WKIM_OK;
@@ -126,7 +181,7 @@ static uint8_t list_state_of(const struct list *l, const struct im_conv_item *it
     if (it->unresolved)
         return WKIM_CONVERSATION_UNRESOLVED;
     if (it->omit)
-        return it->denied && (l->view.since_ms || l->n_named) ? WKIM_CONVERSATION_DELETED : 0;
+        return it->denied && list_has_deletes(l) ? WKIM_CONVERSATION_DELETED : 0;
     if (!im_conv_view_changed(&l->view, it))
         return 0;
     if (visible)
@@ -167,10 +222,22 @@ static size_t list_put_items(struct list *l, struct wk_buf *out)
         im_conv_view_row(v, &v->items[i], &row);
         row.state = state;
         row.active_ms = row.timestamp_ms ? row.timestamp_ms : row.updated_ms;
+        if (l->by_activation) {
+            row.active_ms = im_conv_activation_ms(&v->items[i].row);
+            row.read_seq = MIN(row.read_seq, v->items[i].row.read_seq);
+        }
         im_conv_view_put(v, &v->items[i], row, out);
         n++;
     }
     return i;
+}
+
+static void list_put_position(const struct list *l, const struct im_conv_item *it,
+                              struct wk_buf *out)
+{
+    im_channel_key_encode(out, it->type, im_conv_view_id(&l->view, it));
+    if (l->by_activation)
+        im_conv_activation_put(out, im_conv_activation_ms(&it->row));
 }
 
 static void list_encode(struct im_conv_view *v)
@@ -182,9 +249,8 @@ static void list_encode(struct im_conv_view *v)
     list_put_gone(l, &rows);
     size_t looked = list_put_items(l, &rows);
     const struct wk_channel_key last = im_conv_name_key(wk_buf_slice(&v->account.after));
-    if (looked && looked < v->n)
-        im_channel_key_encode(&next, v->items[looked - 1].type,
-                              im_conv_view_id(v, &v->items[looked - 1]));
+    if (looked && (looked < v->n || (l->more && l->by_activation)))
+        list_put_position(l, &v->items[looked - 1], &next);
     else if (l->more)
         im_channel_key_encode(&next, last.type, last.id);
     wk_buf_str(&c->out, wk_buf_slice(&next));
@@ -230,7 +296,7 @@ static void list_rows_read(struct im_slot *is, struct wk_call *c)
     if (c->code != WKIM_OK)
         l->view.rc = c->code;
     for (size_t i = 0; i < l->view.n; i++)
-        list_choose(&l->view.items[i], &l->view);
+        list_choose(&l->view.items[i], l);
     wk_call_confirm_early(c);
     im_conv_view_read(&l->view,
                       IM_STATE_CHANGED | IM_STATE_REVISED | IM_STATE_ACCESS | IM_STATE_HEAD,
@@ -256,6 +322,8 @@ static int list_decode(struct list *l, wkim_slice in)
     im_channel_key_decode(&c, &l->after);
     l->n_named = wk_cursor_varint(&c);
     l->named = wk_cursor_rest(&c);
+    struct wk_cursor rest = wk_cursor(l->named);
+    l->by_activation = !l->n_named && im_conv_activation_take(&rest, &l->after_ms);
     if (l->n_named) /* all of them in one page */
         l->limit = LIMIT_MAX;
     l->view.max = l->n_named ? LIMIT_MAX : l->view.since_ms ? LOOK_MAX : l->limit;

@@ -379,6 +379,8 @@ static void sync_choose_page(struct sync *s)
 
 static void sync_answer(struct sync *s)
 {
+    if (s->view.is->im->opt.version3 && !s->view.followed && !s->by_channels)
+        im_conv_view_sort_by_activation(&s->view);
     s->view.call->number[0] = s->n_shown;
     s->view.call->number[1] = s->missed;
     im_conv_view_answer(&s->view, sync_encode, sync_done);

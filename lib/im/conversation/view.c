@@ -1,4 +1,5 @@
 #include "im/conversation/view.h"
+#include <stdlib.h>
 #include <sys/param.h>
 #include "im/conversation/state.h"
 
@@ -131,6 +132,24 @@ bool im_conv_key_hidden(const struct im_conv_view *v, const struct wk_channel_ke
 bool im_conv_view_hidden(const struct im_conv_view *v, const struct im_conv_item *it)
 {
     return im_conv_key_hidden(v, &(struct wk_channel_key){ it->type, im_conv_view_id(v, it) });
+}
+
+static int view_by_activation(const void *a, const void *b)
+{
+    const struct im_conv_item *x = a, *y = b;
+    const uint64_t x_ms = im_conv_activation_ms(&x->row), y_ms = im_conv_activation_ms(&y->row);
+
+    if (x_ms != y_ms)
+        return x_ms < y_ms ? 1 : -1;
+    return (x->number > y->number) - (x->number < y->number);
+}
+
+void im_conv_view_sort_by_activation(struct im_conv_view *v)
+{
+    for (size_t i = 0; i < v->n; i++)
+        v->items[i].number = i;
+    if (v->n)
+        qsort(v->items, v->n, sizeof(*v->items), view_by_activation);
 }
 
 static void view_encode(struct im_slot *is, struct wk_call *c)

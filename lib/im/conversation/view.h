@@ -34,6 +34,12 @@ static inline size_t im_conv_item_bytes(const struct im_conv_item *it)
     return it->head.recents.n + it->head.newest_no.n;
 }
 
+/* WuKongIM 3's order: when the user last activated or changed it, or 0 if it is not activated. */
+static inline uint64_t im_conv_activation_ms(const struct wk_row_conversation *row)
+{
+    return row->activated ? row->updated_ms : 0;
+}
+
 static inline void im_conv_item_drop_head(struct im_conv_item *it)
 {
     it->head =
@@ -98,6 +104,9 @@ void im_conv_view_row(const struct im_conv_view *v, const struct im_conv_item *i
 /* Writes that row, followed by the item's settings if it has any. */
 void im_conv_view_put(const struct im_conv_view *v, const struct im_conv_item *it,
                       struct im_conv_row row, struct wk_buf *out);
+
+/* Sorts the items by activation, the latest first, and keeps the order of the others. */
+void im_conv_view_sort_by_activation(struct im_conv_view *v);
 
 /* rounds.c */
 /* Asks the channels' slots for these parts (enum im_state_part) of the items that are not omitted,

@@ -122,15 +122,17 @@ static enum wk_call_result event_store(struct im_slot *is, struct wk_call *c, st
     const struct im_lane *l = im_stream_lane(st, e->key);
 
     e->state = im_event_state(st);
-    if (l && l->seq &&
+    if (l && (l->seq || e->unnumbered) &&
         (im_lane_terminal(l) || wk_slice_eq(wk_buf_slice(&l->event_id), e->event_id)))
         return im_event_answer(c, e, l->seq, l->status); /* said before, or too late */
     if (l && kind == IM_EVENT_SNAPSHOT && im_lane_would_lose(l, e))
         return im_event_result(
             c, im_event_name_cause(c, WKIM_EINVAL, "stream.snapshot needs the lane's new content"));
     /* Under moderation, snapshots take the place of deltas. */
-    e->opens = e->actor.n || (st->streamed && e->bits & IM_EVENT_TEXT_WHOLE);
-    const int rc = im_event_admit(is, c, st, e, kind);
+    e->opens |= e->actor.n || (st->streamed && e->bits & IM_EVENT_TEXT_WHOLE);
+    int rc = im_event_admit(is, c, st, e, kind);
+    if (rc == WKIM_OK && kind == IM_EVENT_FINISH && is->im->opt.version3 && !e->actor.n)
+        rc = im_version3_close_lanes(is, c, st, e);
     return im_event_result(c, rc == WKIM_OK ? im_event_put(is, c, st, e, true) : rc);
 }
 
@@ -165,13 +167,17 @@ static enum wk_call_result event_finish(struct im_slot *is, struct wk_call *c, s
     if (rc != WKIM_OK)
         return im_event_result(c, rc);
     e->gated = last.gated = true;
+    const wkim_slice whole = im_event_whole_snapshot(e);
     last.bits = text ? IM_EVENT_TEXT_WHOLE | IM_EVENT_SNAPSHOT_TEXT : 0;
-    last.delta = last.payload = e->snapshot;
+    last.delta = e->snapshot;
+    last.payload = whole.n ? e->payload : e->snapshot;
     if (l && im_lane_private(l)) /* the end of the message publishes nothing */
         last.visibility.n = 0;
     rc = im_event_admit(is, c, st, &last, IM_EVENT_FINISH);
     if (rc == WKIM_OK)
         rc = (l = im_event_lane_for(st, key)) ? event_write(is, st, l, &last) : WKIM_ENOMEM;
+    if (rc == WKIM_OK && whole.n)
+        rc = im_lane_keep_snapshot(l, whole);
     if (rc != WKIM_OK)
         return im_event_result(c, rc);
     if (l->needs_row && !st->passing)
@@ -332,6 +338,11 @@ enum wk_call_result im_event_handle(struct im_slot *is, struct wk_call *c)
     enum im_event_kind kind = im_event_kind_of(e.type);
     if (e.actor.n && (rc = im_event_authorize(is, st, &e, kind)) != WKIM_OK)
         return im_event_result(c, rc);
+    const char *refusal = e.actor.n ? NULL : im_version3_refusal(&is->im->opt, st, &e);
+    if (refusal)
+        return im_event_result(c, im_event_name_cause(c, WKIM_EINVAL, refusal));
+    if (is->im->opt.version3 && !e.actor.n)
+        kind = im_version3_adapt(&e, kind);
     im_timeout_note_event(is, st);
     if (e.from_uid.n && st->from_uid.n == 0)
         wk_buf_bytes(&st->from_uid, e.from_uid.p, e.from_uid.n);

@@ -163,6 +163,14 @@ const char *im_event_exceeds(const struct im_stream *st, const struct im_event *
 struct im_content im_event_content(const struct im_stream *st, const struct im_event *e,
                                    enum im_event_kind kind);
 
+/* version3.c: the dialect wukongim3, for the events of a back-end */
+const char *im_version3_refusal(const struct im_options *o, const struct im_stream *st,
+                                const struct im_event *e); /* NULL: it is accepted */
+/* Adapts the event, and returns the kind as which it is handled. */
+enum im_event_kind im_version3_adapt(struct im_event *e, enum im_event_kind kind);
+int im_version3_close_lanes(struct im_slot *is, struct wk_call *c, struct im_stream *st,
+                            const struct im_event *finish);
+
 /* life.c */
 enum im_life {
     IM_LIFE_OPEN,
@@ -217,5 +225,5 @@ void im_view_message(struct wk_buf *out, const struct im_stream *st, wkim_slice 
                      wkim_slice reader, bool basic);
 /* room: bytes; one event always fits.  state is that of the stream, or NULL. */
 void im_view_sync(struct wk_buf *out, const struct im_stream *st, const struct im_event_query *q,
-                  size_t room, const char *state);
+                  size_t room, const char *state, bool version3);
 #endif

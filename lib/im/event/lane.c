@@ -1,6 +1,7 @@
 #include "im/event/lane.h"
 #include "base/json_write.h"
 #include "base/mem.h"
+#include "proto/event_payload.h"
 
 #define ROW_FORMAT 2 /* 1: nothing behind the snapshot */
 #define CHUNK_FORMAT 1
@@ -28,6 +29,18 @@ bool im_event_is_empty(const struct im_event *e)
 {
     return !e->payload.n || (e->bits & IM_EVENT_TEXT && !e->delta.n &&
                              e->payload.n <= strlen("{\"kind\": \"text\", \"delta\": \"\"}"));
+}
+
+wkim_slice im_event_whole_snapshot(const struct im_event *e)
+{
+    const enum im_event_kind kind = im_event_kind_of(e->type);
+    wkim_slice json = WK_LIT("");
+
+    if (kind == IM_EVENT_SNAPSHOT && e->bits & IM_EVENT_TEXT_WHOLE)
+        json = e->payload;
+    else if (kind >= IM_EVENT_CLOSE && e->bits & IM_EVENT_SNAPSHOT_TEXT)
+        json = wk_event_payload_source(e->payload, "snapshot");
+    return wk_event_payload_has_more(json) ? json : WK_LIT("");
 }
 
 static void lane_take_options(struct im_event *e, wkim_slice *text)
@@ -156,6 +169,25 @@ static bool lane_has_text(const struct im_lane *l)
     return l->text && l->snapshot.n;
 }
 
+bool im_lane_has_whole_snapshot(const struct im_lane *l)
+{
+    return l->kept.n && im_event_kind_of(wk_buf_slice(&l->type)) != IM_EVENT_CUSTOM;
+}
+
+static void lane_drop_whole_snapshot(struct im_lane *l)
+{
+    if (im_lane_has_whole_snapshot(l))
+        wk_buf_clear(&l->kept);
+}
+
+/* Only a row has `kept`, and the pieces of a lane do not. */
+int im_lane_keep_snapshot(struct im_lane *l, wkim_slice whole)
+{
+    l->needs_row = true;
+    const int rc = lane_set(&l->type, WK_LIT("stream.snapshot"));
+    return rc == WKIM_OK ? lane_set(&l->kept, whole) : rc;
+}
+
 static bool lane_is_extended_by(const struct im_lane *l, wkim_slice s)
 {
     const size_t had = l->snapshot.n;
@@ -179,7 +211,8 @@ static int lane_replace(struct im_lane *l, const struct im_event *e, wkim_slice 
         return rc;
     l->edited |= e->actor.n && !extends;
     l->rewritten |= cuts;
-    l->needs_row |= cuts;
+    l->needs_row |= cuts || im_lane_has_whole_snapshot(l);
+    lane_drop_whole_snapshot(l);
     l->text = text;
     l->has_snapshot = true;
     l->unsaved = l->unsaved_whole = true;
@@ -195,6 +228,8 @@ static int lane_append(struct im_lane *l, wkim_slice text)
     wk_buf_bytes(&l->snapshot, text.p, text.n);
     const int rc = l->snapshot.oom ? WKIM_ENOMEM : WKIM_OK;
     l->snapshot.oom = false;
+    if (rc == WKIM_OK && text.n)
+        lane_drop_whole_snapshot(l);
     l->unsaved = l->unsaved || rc == WKIM_OK;
     return rc;
 }
@@ -308,6 +343,10 @@ static int lane_end(struct im_lane *l, const struct im_event *e, enum im_event_k
 int im_lane_store(struct im_lane *l, const struct im_event *e, enum im_event_kind kind,
                   uint64_t seq)
 {
+    const bool replaces = kind == IM_EVENT_SNAPSHOT ||
+                          (kind >= IM_EVENT_CLOSE && im_lane_takes(l, e) && !e->private_key.n);
+    const bool keeps = kind >= IM_EVENT_CLOSE && !replaces && im_lane_has_whole_snapshot(l);
+    const wkim_slice whole = replaces ? im_event_whole_snapshot(e) : WK_LIT("");
     int rc = WKIM_OK;
 
     if (kind == IM_EVENT_SNAPSHOT) {
@@ -329,8 +368,8 @@ int im_lane_store(struct im_lane *l, const struct im_event *e, enum im_event_kin
         rc = lane_set(&l->visibility, e->visibility);
     if (rc == WKIM_OK && (!l->from_uid.n || (!kept && kind < IM_EVENT_CLOSE)))
         rc = lane_set(&l->from_uid, e->from_uid);
-    if (rc == WKIM_OK)
-        rc = lane_set(&l->kept, kind == IM_EVENT_CUSTOM ? e->payload : wk_slice(NULL, 0));
+    if (rc == WKIM_OK && !keeps)
+        rc = lane_set(&l->kept, kind == IM_EVENT_CUSTOM ? e->payload : whole);
     l->message_id = e->message_id;
     l->occurred_ms = e->occurred_ms ? e->occurred_ms : e->now_ms;
     l->seq = seq;
@@ -349,7 +388,8 @@ int im_lane_settle(struct im_lane *l, const struct im_lane *finish)
     l->end_reason = finish->end_reason;
     l->seq = finish->seq;
     l->occurred_ms = finish->occurred_ms;
-    wk_buf_clear(&l->kept);
+    if (!im_lane_has_whole_snapshot(l))
+        wk_buf_clear(&l->kept);
     int rc = lane_set(&l->event_id, wk_buf_slice(&finish->event_id));
     return rc == WKIM_OK ? lane_set(&l->type, wk_buf_slice(&finish->type)) : rc;
 }
@@ -496,6 +536,8 @@ int im_lane_chunk_apply(struct im_lane *l, uint64_t number, wkim_slice in)
     l->reuses_ids |= (bits & BIT_REUSES_IDS) != 0;
     l->saves_seen = l->seen.n != 0;
     l->seen_saved = l->seen.n;
+    if (bits & 2 || text.n)
+        lane_drop_whole_snapshot(l);
     if (bits & 2) {
         l->rewritten |= lane_is_cut_by(l, text, bits & 1);
         wk_buf_clear(&l->snapshot);

@@ -58,6 +58,8 @@ struct im_event {
     bool must_withdraw;               /* it is refused if it comes too late to withdraw the text */
     /* The slot sets these, and they are not encoded. */
     bool opens;        /* as a snapshot, it opens its lane */
+    bool unnumbered;   /* as a snapshot, it takes no msg_event_seq */
+    bool untold;       /* it is stored, but not pushed */
     bool spares_text;  /* as a delta of another kind, it does not replace text */
     bool seals;        /* it ends the whole stream */
     bool gated;        /* it has passed the gate of a room already */
@@ -74,13 +76,16 @@ static inline bool im_event_kind_withdraws(enum im_event_kind kind)
 {
     return kind == IM_EVENT_CANCEL || kind == IM_EVENT_ERROR;
 }
+/* The JSON of its snapshot if that is a text with further members, and otherwise nothing. */
+wkim_slice im_event_whole_snapshot(const struct im_event *e);
 /* Whether it has no content.  Writers post an empty delta to show that they are alive. */
 bool im_event_is_empty(const struct im_event *e);
 
 struct im_lane {
     struct wk_buf key, event_id, type, visibility, error, from_uid;
     struct wk_buf snapshot;   /* text, or JSON */
-    struct wk_buf kept;       /* payload of the last stored event when its type is not known */
+    struct wk_buf kept;       /* what the last stored event says beyond that: the payload of an
+                               * unknown type, or a whole snapshot with further members */
     struct wk_buf seen;       /* repeat.c */
     size_t seen_saved;        /* bytes of it that have a row */
     bool saves_seen;          /* rows may have it: from feature level 5 */
@@ -112,6 +117,11 @@ int im_lane_delta(struct im_lane *l, const struct im_event *e);
 /* A stored event that gets number seq.  WKIM_ENOMEM: the lane is to be read again. */
 int im_lane_store(struct im_lane *l, const struct im_event *e, enum im_event_kind kind,
                   uint64_t seq);
+
+/* Whether `kept` is the lane's whole snapshot.  It stays until the text changes. */
+bool im_lane_has_whole_snapshot(const struct im_lane *l);
+/* Keeps the further members of the text that a stream.finish has just written.  WKIM_ENOMEM. */
+int im_lane_keep_snapshot(struct im_lane *l, wkim_slice whole);
 
 /* The lane is about to get a row, which holds its whole text.  Earlier pieces then go. */
 void im_lane_note_row(struct im_lane *l);

@@ -12,12 +12,14 @@ static void put_push_to(struct im_slot *is, struct im_stream *st, const struct i
     const struct im_subject about = { .key = { e->channel_type, e->stored_id },
                                       .seq = st->message_seq,
                                       .first_members = &st->first_members };
+    const bool shows_own_time = e->occurred_ms && !is->im->opt.event_quotes_id;
+    const uint64_t ms = shows_own_time ? e->occurred_ms : e->now_ms;
     struct wk_buf data = WK_BUF_INIT;
 
     im_view_push(&data, e, l->seq, l->status, st, is->im->opt.event_quotes_id);
     if (!data.oom)
         im_tell_readers(is, &about, only,
-                        &(struct wk_event){ .timestamp = (int64_t)e->occurred_ms,
+                        &(struct wk_event){ .timestamp = (int64_t)ms,
                                             .id = e->event_id,
                                             .type = e->given_type.n ? e->given_type : e->type,
                                             .data = wk_buf_slice(&data) });
@@ -117,7 +119,8 @@ static size_t put_kept_of(const struct im_lane *l, const struct im_event *e,
     if (kind < IM_EVENT_CLOSE)
         return e->payload.n;
     const size_t had = l ? l->snapshot.n : 0;
-    return e->error.n + (e->snapshot.n > had ? e->snapshot.n - had : 0);
+    return e->error.n + im_event_whole_snapshot(e).n +
+           (e->snapshot.n > had ? e->snapshot.n - had : 0);
 }
 
 /* The limit that the event exceeds, or NULL.  A stream can always get its answer and its end. */
@@ -303,6 +306,7 @@ static struct im_put *put_new(struct wk_call *c, const struct im_event *e)
         return NULL;
     }
     p->e = *e;
+    p->told = e->untold;
     p->e.from_uid = wk_slice(p->names.p, e->from_uid.n);
     p->e.key = wk_slice(p->names.p + e->from_uid.n, e->key.n);
     if (e->own_payload)
@@ -326,11 +330,12 @@ static int put_prepare(struct im_slot *is, struct im_stream *st, struct im_put *
     if (!l)
         return WKIM_ENOMEM;
     const uint64_t first = l->chunk_first;
-    if (im_lane_store(l, &p->e, im_event_kind_of(p->e.type), st->seq + 1) != WKIM_OK ||
+    const uint64_t seq = p->e.unnumbered ? l->seq : st->seq + 1;
+    if (im_lane_store(l, &p->e, im_event_kind_of(p->e.type), seq) != WKIM_OK ||
         im_stream_settle(st) != WKIM_OK)
         return WKIM_ENOMEM;
     put_choose_form(l);
-    st->seq++;
+    st->seq += !p->e.unnumbered;
     p->seq = l->seq;
     p->status = l->status;
     p->e.state = im_event_state(st);
@@ -373,7 +378,8 @@ int im_event_put(struct im_slot *is, struct wk_call *c, struct im_stream *st,
         (void)im_event_answer(c, &p->e, p->seq, p->status);
     im_timeout_watch(is, st);
     if (st->passing) { /* of a message that is not stored nothing else is either */
-        im_event_tell(is, st, &p->e, &(struct im_lane){ .seq = p->seq, .status = p->status });
+        if (!p->told)
+            im_event_tell(is, st, &p->e, &(struct im_lane){ .seq = p->seq, .status = p->status });
         put_free(p);
         return c->out.oom ? WKIM_ENOMEM : WKIM_OK;
     }

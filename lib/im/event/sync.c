@@ -52,7 +52,8 @@ static int sync_show(struct im_slot *is, const struct im_event_query *q, wkim_sl
     const bool streamed = st && (st->streamed || r.setting & WKIM_SETTING_STREAM);
     im_view_sync(&c->out, st ? st : &(const struct im_stream){ .n_lanes = 0 }, q,
                  wk_quota_clamp(im_page_room(c), im_page_bytes(q->viewer.uid.n)),
-                 streamed ? im_life_name(im_life_of(st)) : NULL);
+                 streamed ? im_life_name(im_life_of(st)) : NULL,
+                 is->im->opt.version3 && !q->viewer.uid.n);
     im_stream_free(read);
     return c->out.oom ? WKIM_ENOMEM : rc;
 }

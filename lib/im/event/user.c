@@ -31,7 +31,9 @@ const char *im_event_exceeds(const struct im_stream *st, const struct im_event *
             bytes += l->snapshot.n + l->kept.n + l->error.n;
     }
     if (lane && (kind == IM_EVENT_SNAPSHOT || (kind >= IM_EVENT_CLOSE && im_lane_takes(lane, e))))
-        bytes -= lane->snapshot.n;
+        bytes -= lane->snapshot.n + lane->kept.n;
+    if (im_event_whole_snapshot(e).n)
+        bytes += kind == IM_EVENT_SNAPSHOT ? e->delta.n : e->snapshot.n;
     if (more && bytes > BYTES_MAX)
         return answer ? "the lane main of a user's stream holds at most 1 MiB"
                       : "the lanes beside main of a user's stream hold at most 1 MiB together";
@@ -63,6 +65,8 @@ static bool user_says_nothing(const struct im_lane *lane, const struct im_event 
 {
     if (kind < IM_EVENT_CLOSE)
         return im_event_is_empty(e);
+    if (im_event_whole_snapshot(e).n)
+        return false;
     if (e->snapshot.n && !(lane && wk_slice_eq(e->snapshot, wk_buf_slice(&lane->snapshot))))
         return false;
     return wk_event_payload_only_ends(e->payload);

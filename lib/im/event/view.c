@@ -87,6 +87,8 @@ void im_view_push(struct wk_buf *out, const struct im_event *e, uint64_t seq, ui
                       (long long)(e->message_id ? e->message_id : st->message_id),
                       (unsigned long long)st->message_seq);
         view_member(out, ",\"event_id\":", e->event_id);
+        view_member(out, ",\"event_type\":", e->type);
+        view_number(out, ",\"timestamp\":", e->now_ms);
     } else {
         wk_buf_printf(out, ",\"message_id\":%lld", (long long)e->message_id);
     }
@@ -103,14 +105,18 @@ void im_view_push(struct wk_buf *out, const struct im_event *e, uint64_t seq, ui
     if (e->payload.n) {
         wk_buf_lit(out, ",\"payload\":");
         wk_buf_bytes(out, e->payload.p, e->payload.n);
+    } else if (quoted) {
+        wk_buf_lit(out, ",\"payload\":null");
     }
     wk_buf_lit(out, "}");
 }
 
 static void view_snapshot(struct wk_buf *out, const struct im_lane *l)
 {
-    if (!l->text) {
-        wk_buf_bytes(out, l->snapshot.p, l->snapshot.n);
+    const struct wk_buf *json = l->text ? &l->kept : &l->snapshot;
+
+    if (!l->text || im_lane_has_whole_snapshot(l)) {
+        wk_buf_bytes(out, json->p, json->n);
         return;
     }
     view_member(out, "{\"kind\":\"text\",\"text\":", wk_buf_slice(&l->snapshot));
@@ -217,15 +223,18 @@ void im_view_message(struct wk_buf *out, const struct im_stream *st, wkim_slice 
         view_legacy(out, main);
 }
 
-static void view_one_event(struct wk_buf *out, const struct im_lane *l)
+static void view_one_event(struct wk_buf *out, const struct im_lane *l, bool version3)
 {
+    const bool is_wrapped = version3 && view_is_finish(l) && view_shows_snapshot(l);
+
     view_member(out, "{\"event_id\":", wk_buf_slice(&l->event_id));
     view_member(out, ",\"event_key\":", wk_buf_slice(&l->key));
     view_member(out, ",\"event_type\":", wk_buf_slice(&l->type));
     view_number(out, ",\"msg_event_seq\":", l->seq);
     view_number(out, ",\"occurred_at\":", l->occurred_ms);
-    view_member(out, ",\"visibility\":", wk_buf_slice(&l->visibility));
-    wk_buf_lit(out, ",\"payload\":");
+    view_member(out, ",\"visibility\":",
+                version3 && !l->visibility.n ? WK_LIT("public") : wk_buf_slice(&l->visibility));
+    wk_buf_lit(out, is_wrapped ? ",\"payload\":{\"snapshot\":" : ",\"payload\":");
     if (l->kept.n) {
         wk_buf_bytes(out, l->kept.p, l->kept.n);
     } else if (view_shows_snapshot(l)) {
@@ -237,11 +246,11 @@ static void view_one_event(struct wk_buf *out, const struct im_lane *l)
             view_member(out, ",\"error\":", wk_buf_slice(&l->error));
         wk_buf_lit(out, "}");
     }
-    wk_buf_lit(out, "}");
+    wk_buf_lit(out, is_wrapped ? "}}" : "}");
 }
 
 void im_view_sync(struct wk_buf *out, const struct im_stream *st, const struct im_event_query *q,
-                  size_t room, const char *state)
+                  size_t room, const char *state, bool version3)
 {
     uint64_t next = q->after;
     uint32_t n = 0;
@@ -263,7 +272,7 @@ void im_view_sync(struct wk_buf *out, const struct im_stream *st, const struct i
         }
         if (n++)
             wk_buf_lit(out, ",");
-        view_one_event(out, l);
+        view_one_event(out, l, version3);
         next = l->seq;
     }
     view_member(out, "],\"filtered_by_event_key\":", q->lane);

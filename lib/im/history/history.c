@@ -225,6 +225,8 @@ int im_history_page(struct im_slot *is, struct wk_call *c, const struct im_range
         rc = history_scan_newest(&g, b.first, b.last, &col);
     else if (r->pull_up)
         rc = im_gaps_scan(&g, start, end ? end - 1 : UINT64_MAX, false, history_take, &col);
+    else if (is->im->opt.version3 && (!start || start > b.last))
+        rc = end < b.last ? history_scan_down(&g, b.last, end, &col) : WKIM_OK;
     else if (end <= start)
         rc = history_scan_down(&g, start, end, &col);
     if (rc >= 0)

@@ -237,7 +237,8 @@ static uint8_t message_leader_bits(const struct im_slot *is, uint8_t bits,
         bits |= IM_SEND_ONCE;
     if (im_pending_wanted(is->im, IM_PENDING_NOTIFY))
         bits |= IM_SEND_NOTIFY;
-    if (im_pending_wanted(is->im, IM_PENDING_OFFLINE) &&
+    const bool is_unreported = is->im->opt.version3 && r->flags & WKIM_FLAG_SYNC_ONCE;
+    if (im_pending_wanted(is->im, IM_PENDING_OFFLINE) && !is_unreported &&
         r->channel_type != WKIM_CHANNEL_AGENT)
         bits |= IM_SEND_OFFLINE;
     if (known && known->members)
@@ -468,7 +469,7 @@ static void message_pass(struct im_slot *is, struct im_channel *ch, struct wk_bl
                          const struct wk_record *r, bool typing)
 {
     const struct im_offline_row row = { .cls = im_class_of_channel(is->im, r->channel_type, id),
-                                        .unwanted = typing };
+                                        .unwanted = typing || is->im->opt.version3 };
 
     if (typing && !(h->bits & IM_SEND_API) &&
         (ch->row.open || !im_typing_is_due(is, ch, r->from_uid)))

@@ -9,6 +9,7 @@
 #include "im/skipped.h"
 
 #define NEIGHBOURS_BYTES 81920 /* read with a message: its block may end in a long one */
+#define LAST_TYPE 13           /* of the channels that WuKongIM 3 has rules for */
 #define VISITOR_HISTORY 200    /* the newest messages of a room, which anybody at all can read */
 
 /* The members of a list as the data source said it, or as it is stored. */
@@ -82,20 +83,34 @@ static enum im_refusal permission_check_lists(const struct im_actor *s, bool tak
 static enum im_refusal permission_check_flags(const struct im_actor *s, bool sends)
 {
     const struct im_known *k = s->known;
+    const bool heeds_ban = sends && !(s->trusted && s->is->im->opt.version3);
 
     if (sends && !s->trusted ? im_open_to_users(s->is->im, s->id->channel_type)
                              : im_open_type(s->id->channel_type))
         return im_is_deleted(s->is->im, s->id->channel_type, s->row) ? IM_REFUSED_DISBAND
                                                                      : IM_PERMITTED;
-    if (sends && s->row->ban)
+    if (heeds_ban && s->row->ban)
         return IM_REFUSED_BAN;
-    if (sends && k && k->flags & IM_SOURCE_BAN)
+    if (heeds_ban && k && k->flags & IM_SOURCE_BAN)
         return IM_REFUSED_BAN_OF_SOURCE;
     if (s->row->disband)
         return IM_REFUSED_DISBAND;
     if (k && k->flags & IM_SOURCE_DISBAND)
         return IM_REFUSED_DISBAND_OF_SOURCE;
     return k && k->failed & 1u << IM_SOURCE_INFO ? IM_REFUSED_SOURCE_SILENT : IM_PERMITTED;
+}
+
+/* WuKongIM 3 has no rule for these types, so anybody may write to them.  Rooms are our own. */
+static bool permission_has_no_rule(const struct im_actor *s)
+{
+    const struct im *im = s->is->im;
+    const uint8_t type = s->id->channel_type;
+    const bool is_known_to_us = type == WKIM_CHANNEL_LIVE ||
+                                (type > WKIM_CHANNEL_CUSTOMER_SERVICE && type < WKIM_CHANNEL_TEMP &&
+                                 type != WKIM_CHANNEL_INFO);
+
+    return im->opt.version3 && !im->opt.clients.listed && (is_known_to_us || type > LAST_TYPE) &&
+           !s->row->open && !im_is_visitor(im, s->uid);
 }
 
 /* Channels that a back-end creates. */
@@ -124,7 +139,8 @@ static bool permission_needs_no_list(const struct im_actor *s)
         return wkim_channel_id_peer(s->id, s->uid).n != 0;
     if (type == WKIM_CHANNEL_VISITORS)
         return wk_slice_eq(s->id->stored, s->uid);
-    return type == WKIM_CHANNEL_INFO || type == WKIM_CHANNEL_CUSTOMER_SERVICE;
+    return type == WKIM_CHANNEL_INFO || type == WKIM_CHANNEL_CUSTOMER_SERVICE ||
+           permission_has_no_rule(s);
 }
 
 bool im_chat_has_begun(const struct wk_row_channel *row, uint64_t subscribers, uint64_t last_seq)
@@ -159,10 +175,12 @@ static enum im_refusal permission_to_send(const struct im_actor *s)
     const uint8_t type = s->id->channel_type;
 
     if (s->is->im->opt.channels_must_exist && !s->row->exists &&
-        !(s->known && s->known->members) && permission_is_made(type))
+        !(s->known && s->known->members) && permission_is_made(type) && !permission_has_no_rule(s))
         return IM_REFUSED_NOT_CREATED;
+    const bool has_send_ban =
+        type == WKIM_CHANNEL_PERSON ? s->row->send_ban_direct : s->row->send_ban;
     if (s->trusted)
-        return IM_PERMITTED;
+        return has_send_ban && s->is->im->opt.version3 ? IM_REFUSED_CHANNEL_SEND_BAN : IM_PERMITTED;
     if (!im_type_is_offered(s->is->im, type))
         return IM_REFUSED_CHANNEL_TYPE;
     const enum im_refusal not_begun = permission_check_begun(s);

@@ -18,6 +18,8 @@ static enum im_refusal client_check(const struct im *im, const struct wk_record 
 {
     if (!im_type_is_offered(im, r->channel_type))
         return IM_REFUSED_CHANNEL_TYPE;
+    if (im->opt.version3 && !r->payload.n)
+        return IM_REFUSED_PAYLOAD_EMPTY;
     if (im->opt.clients.self_service && client_mentions_too_many(r->payload))
         return IM_REFUSED_MENTIONS;
     if (wk_content_may_have_buttons(r->payload))

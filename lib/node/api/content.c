@@ -128,6 +128,8 @@ static wkim_slice *content_of_event(struct im_event *e)
     const bool final = json_object_size(root) == 1;
 
     json_decref(root);
+    if (im_event_whole_snapshot(e).n)
+        return &e->payload;
     return final ? &e->snapshot : e->bits & IM_EVENT_TEXT_WHOLE ? &e->delta : &e->payload;
 }
 

@@ -1,6 +1,7 @@
 #include "node/reply.h"
 #include "base/hash.h"
 #include "base/limits.h"
+#include "im/conversation/version3.h"
 #include "im/answer.h"
 #include "im/state_requests.h"
 #include "im/sync_requests.h"
@@ -207,6 +208,8 @@ static int conversation_move(wkim_node *n, const struct wk_conversation_move *m,
     wk_buf_u8(&t.request, kind);
     wk_buf_u64(&t.request, m->unread > 0 ? (uint64_t)m->unread : 0);
     wk_buf_u64(&t.request, wk_clock_wall_ms(n->clock));
+    if (m->forward)
+        im_conv_forward_put(&t.request);
     return wk_api_target_send_for(&t, m->enforce ? m->uid : WK_LIT(""), IM_CONV_MOVE,
                                   wk_api_slot(n, m->uid), WK_REPLY_NONE, NULL, q, tag);
 }
@@ -233,7 +236,7 @@ int wkim_conversation_clear_unread(wkim_node *n, wkim_slice uid, wkim_slice chan
                                    uint8_t channel_type, wkim_queue *q, uint64_t tag)
 {
     WK_REMOTE_WRITE(&uid, &channel_id, &channel_type);
-    const struct wk_conversation_move m = { uid, channel_id, channel_type, true, 0 };
+    const struct wk_conversation_move m = { uid, channel_id, channel_type, true, 0, false };
 
     return conversation_move(n, &m, IM_CONV_CLEAR, q, tag);
 }
@@ -242,7 +245,7 @@ int wkim_conversation_set_unread(wkim_node *n, wkim_slice uid, wkim_slice channe
                                  uint8_t channel_type, int64_t unread, wkim_queue *q, uint64_t tag)
 {
     WK_REMOTE_WRITE(&uid, &channel_id, &channel_type, &unread);
-    const struct wk_conversation_move m = { uid, channel_id, channel_type, true, unread };
+    const struct wk_conversation_move m = { uid, channel_id, channel_type, true, unread, false };
 
     return conversation_move(n, &m, IM_CONV_SET, q, tag);
 }
@@ -252,7 +255,7 @@ int wkim_conversation_delete(wkim_node *n, wkim_slice uid, wkim_slice channel_id
 {
     WK_REMOTE_WRITE(&uid, &channel_id, &channel_type);
     /* Anybody may take a channel off their own list. */
-    const struct wk_conversation_move m = { uid, channel_id, channel_type, false, 0 };
+    const struct wk_conversation_move m = { uid, channel_id, channel_type, false, 0, false };
 
     return conversation_move(n, &m, IM_CONV_HIDE, q, tag);
 }
@@ -261,7 +264,7 @@ int wkim_conversation_activate(wkim_node *n, wkim_slice uid, wkim_slice channel_
                                uint8_t channel_type, wkim_queue *q, uint64_t tag)
 {
     WK_REMOTE_WRITE(&uid, &channel_id, &channel_type);
-    const struct wk_conversation_move m = { uid, channel_id, channel_type, true, 0 };
+    const struct wk_conversation_move m = { uid, channel_id, channel_type, true, 0, false };
 
     return conversation_move(n, &m, IM_CONV_SHOW, q, tag);
 }
@@ -300,10 +303,13 @@ int wkim_command_bind(wkim_node *n, wkim_slice uid, wkim_slice channel_id, uint8
 
 #define CURSOR_FORMAT 1
 
-/* Base64 of: u8 format, u32 crc of the uid, u64 since_ms, u64 start_ms, key. */
+/* Base64 of: u8 format, u32 crc of the uid, u64 since_ms, u64 start_ms, key.  In the order of
+ * activation, its time follows. */
 struct cursor {
     uint64_t since_ms, start_ms;
     struct wk_channel_key after;
+    bool by_activation;
+    uint64_t activation_ms;
 };
 
 static void conversation_put_cursor(struct wk_buf *b, const struct cursor *t, uint32_t uid_crc)
@@ -313,6 +319,8 @@ static void conversation_put_cursor(struct wk_buf *b, const struct cursor *t, ui
     wk_buf_u64(b, t->since_ms);
     wk_buf_u64(b, t->start_ms);
     im_channel_key_encode(b, t->after.type, t->after.id);
+    if (t->by_activation)
+        im_conv_activation_put(b, t->activation_ms);
 }
 
 /* Decoded into memory that t borrows. */
@@ -333,6 +341,7 @@ static int conversation_read_cursor(struct cursor *t, wkim_slice text, wkim_slic
     t->since_ms = wk_cursor_u64(&c);
     t->start_ms = wk_cursor_u64(&c);
     im_channel_key_decode(&c, &t->after);
+    t->by_activation = im_conv_activation_take(&c, &t->activation_ms);
     const bool ours = format == CURSOR_FORMAT && crc == wk_crc32c(0, uid.p, uid.n);
     return c.bad || wk_cursor_left(&c) || !ours
                ? wk_refuse(WKIM_EINVAL, "cursor is not of a page of this uid")
@@ -376,6 +385,7 @@ static void conversation_fill_list(struct wk_api_call *a, struct wkim_reply *r)
     WK_REPLY_PAGE(r, .more = 0);
     if (more) {
         im_channel_key_decode(&key, &next.after);
+        next.by_activation = im_conv_activation_take(&key, &next.activation_ms);
         rc = conversation_add_cursor(r, &next, uid_crc);
     }
     if (rc != WKIM_OK) {
@@ -400,6 +410,8 @@ static int conversation_send_list(wkim_node *n, const wkim_conversation_page *p,
     int rc = conversation_put_channels(n, &in, p->channels, p->n_channels, uid, false);
     if (rc != WKIM_OK)
         return rc;
+    if (t->by_activation)
+        im_conv_activation_put(&in, t->activation_ms);
     wk_buf_u32(&text, wk_crc32c(0, uid.p, uid.n));
     wk_buf_u64(&text, t->since_ms);
     wk_buf_u64(&text, t->start_ms);
@@ -436,6 +448,18 @@ int wkim_conversation_list(wkim_node *n, const wkim_conversation_page *given, wk
         rc = conversation_send_list(n, p, &cursor, q, tag);
     wk_buf_fini(&memory);
     return rc;
+}
+
+/* A listing that a node of 0.10.0 has begun goes on in that node's order. */
+int wk_conversation_list_by_activation(wkim_node *n, const wkim_conversation_page *p, wkim_queue *q,
+                                       uint64_t tag)
+{
+    const struct cursor first = { .by_activation = true };
+
+    if (p->cursor.n)
+        return wkim_conversation_list(n, p, q, tag);
+    const int rc = wk_api_ready_uid(n, p->uid);
+    return rc == WKIM_OK ? conversation_send_list(n, p, &first, q, tag) : rc;
 }
 
 int wkim_conversation_retry(wkim_node *n, wkim_slice uid, const wkim_channel_pos *channels,

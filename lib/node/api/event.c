@@ -91,6 +91,10 @@ static int event_read_payload(struct wk_event_payload *p, wkim_event *e, enum im
 
     if (rc == WKIM_EPROTO)
         rc = event_read_halves(p, e, kind, arena);
+    if (kind < IM_EVENT_SNAPSHOT && p->text_snapshot && wk_event_payload_has_more(e->payload)) {
+        p->text_snapshot = false; /* Only a snapshot or an end keeps further members. */
+        p->delta.n = 0;
+    }
     if (rc == WKIM_OK && kind == IM_EVENT_DELTA && p->bad_delta)
         return wk_refuse(WKIM_EINVAL, "payload: the delta of kind text must be a string or null");
     if (rc == WKIM_OK && kind == IM_EVENT_DELTA)

@@ -78,6 +78,8 @@ static void login_choose_dialect(struct wk_conn *c)
 
     if (n->set.named_system_sender)
         wk_session_add_dialect(c->session, WK_JSON_NAMED_SYSTEM_SENDER);
+    if (n->set.version3)
+        wk_session_add_dialect(c->session, WK_JSON_SNAKE_TWINS);
     if (n->set.easy_sdk)
         wk_session_add_dialect(c->session, WK_JSON_VERSION_3);
     if (c->began_binary)

@@ -422,7 +422,9 @@ static enum im_refusal send_make_call(struct wk_conn *c, struct send_op *op,
     /* The stored id is built at the end of the request buffer and copied from there into the
      * record. */
     struct wk_buf sid = WK_BUF_INIT;
-    wk_channel_id_put(&sid, s->channel_type, s->channel_id, c->im.uid, false);
+    /* Only WuKongIM 3 keeps a client's commands out of the history. */
+    const bool command = flags & WKIM_FLAG_SYNC_ONCE && c->node->set.version3;
+    wk_channel_id_put(&sid, s->channel_type, s->channel_id, c->im.uid, command);
     struct wk_record r = { .flags = flags & (WKIM_FLAG_NO_PERSIST | WKIM_FLAG_RED_DOT |
                                              WKIM_FLAG_SYNC_ONCE),
                            .setting = s->setting,
@@ -452,8 +454,8 @@ static enum im_refusal send_make_call(struct wk_conn *c, struct send_op *op,
     bool person = s->channel_type == WKIM_CHANNEL_PERSON;
     const wkim_slice to = send_addressee(c, s, r.channel_id);
     wk_call_init(&op->call, to.n ? IM_SEND_PEER : IM_SEND, in, send_done);
-    /* No uid ends with the suffix of command channels, so the id alone tells a command. */
-    op->call.slot = wk_cluster_slot_of(c->node->cluster, to.n ? to : r.channel_id);
+    op->call.slot = to.n ? wk_cluster_slot_of(c->node->cluster, to)
+                         : im_channel_slot(c->node->cluster, r.channel_type, r.channel_id);
     wk_buf_fini(&sid);
     op->call.origin = c->shard;
     op->called = true;

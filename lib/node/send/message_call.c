@@ -110,9 +110,10 @@ static bool message_may_speak(const wkim_send *s)
            wk_slice_blank(s->from_uid) || wkim_uid_check(s->from_uid) == WKIM_ID_FINE;
 }
 
-static int message_check_names(const wkim_send *s)
+static int message_check_names(const struct wkim_node *n, const wkim_send *s)
 {
-    const int name = wkim_channel_name_check(s->channel_id);
+    const bool is_pair = n->set.version3 && wk_names_agent_pair(s->channel_type, s->channel_id);
+    const int name = is_pair ? WKIM_ID_FINE : wkim_channel_name_check(s->channel_id);
 
     if (name == WKIM_ID_LONG)
         return wk_api_check_bytes("channel_id", s->channel_id.n, WK_CHANNEL_ID_BYTES_MAX);
@@ -166,7 +167,7 @@ static int message_check_send(const wkim_send *s, struct wkim_node *n)
         rc = wk_api_check_uids("subscribers", s->subscribers, s->n_subscribers);
     if (rc == WKIM_OK)
         rc = wk_message_check_enforced(s);
-    return rc == WKIM_OK && !list ? message_check_names(s) : rc;
+    return rc == WKIM_OK && !list ? message_check_names(n, s) : rc;
 }
 
 static void message_stored_channel(struct wkim_node *n, const wkim_send *s, wkim_slice from,

@@ -20,8 +20,10 @@ uint8_t wk_send_read_flag(uint8_t flags, wkim_slice topic)
 enum im_refusal wk_send_rules(const struct wk_node_shard *ns, const struct wk_record *r)
 {
     struct im *im = ns->node->im;
+    const bool is_pair =
+        ns->node->set.version3 && wk_names_agent_pair(r->channel_type, r->channel_id);
 
-    if (wkim_channel_name_check(r->channel_id) != WKIM_ID_FINE ||
+    if ((!is_pair && wkim_channel_name_check(r->channel_id) != WKIM_ID_FINE) ||
         !wk_name_is_unambiguous(r->channel_id))
         return IM_REFUSED_CHANNEL_NAME;
     if (r->payload.n > ns->node->set.payload_max)

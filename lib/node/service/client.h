@@ -3,6 +3,7 @@
 #ifndef WK_NODE_SERVICE_CLIENT_H
 #define WK_NODE_SERVICE_CLIENT_H
 #include <stdbool.h>
+#include <wkim/conversation.h>
 #include <wkim/message.h>
 #include <wkim/node.h>
 
@@ -19,6 +20,7 @@ struct wk_conversation_move {
     uint8_t channel_type;
     bool enforce;
     int64_t unread; /* for wk_conversation_set_unread */
+    bool forward;   /* as in WuKongIM 3: the position only advances, and the chat is activated */
 };
 int wk_conversation_clear_unread(wkim_node *n, const struct wk_conversation_move *m, wkim_queue *q,
                                  uint64_t tag);
@@ -26,6 +28,10 @@ int wk_conversation_set_unread(wkim_node *n, const struct wk_conversation_move *
                                uint64_t tag);
 int wk_conversation_activate(wkim_node *n, const struct wk_conversation_move *m, wkim_queue *q,
                              uint64_t tag);
+/* As wkim_conversation_list, but WuKongIM 3's list: it is always whole, and in the order of
+ * activation.  The order goes on in its cursors. */
+int wk_conversation_list_by_activation(wkim_node *n, const wkim_conversation_page *p, wkim_queue *q,
+                                       uint64_t tag);
 /* As wkim_reaction_counts, for a page whose reader has been checked. */
 int wk_reaction_counts_of_page(wkim_node *n, wkim_slice login_uid, wkim_slice channel_id,
                                uint8_t channel_type, uint64_t first_seq, uint64_t last_seq,

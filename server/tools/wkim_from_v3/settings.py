@@ -1,7 +1,8 @@
 """Converts wukongim.toml into wk.yaml.
 
 Every value is removed from the old settings when it is carried. Whatever remains at the end is
-printed, so no key, and no field of a listener, node or account, can be dropped silently."""
+either known to be harmless (keys.py) or gets a warning, so no key, and no field of a listener, node
+or account, can be dropped silently."""
 
 from __future__ import annotations
 
@@ -15,6 +16,7 @@ from collections.abc import Callable, Iterator
 from pathlib import Path
 from typing import Any
 
+from .keys import HARMLESS, MEANINGFUL
 from .report import Report
 
 Table = dict[str, Any]
@@ -29,6 +31,7 @@ FORMS: dict[str, Callable[[Any], Any]] = {
     "INVERTED": lambda value: not value if isinstance(value, bool) else value,  # check-config names a wrong type
 }
 LISTENERS = {"tcp": ("addr", "tcp", 5100), "websocket": ("wsAddr", "ws", 5200)}
+ZEROS = ("", "0", "0s", 0, [])  # Version 3 takes these for "the default".
 PROXIES = "proxy_protocol_trusted_cidrs"
 
 
@@ -82,12 +85,8 @@ class Settings:
         self.old, self.report = old, report
         self.new: Table = {
             "mode": "release",
-            "compat": ["wukongim2", "wukongim3", "easySdk"],  # version 3 has no limits either, and takes all channel types
-            "messageRetry.on": False,  # version 3 never repeats a message on an open connection
-            "proto.namedSystemSender": True,
+            "compat": ["wukongim3", "easySdk"],
             "httpAddr": "127.0.0.1:5001",
-            "demo.on": False,
-            "proxyProtocol.trusted": ["127.0.0.1"],  # with wukongim2 alone, any client could claim another address
             "manager.on": bool(old.get("manager.listen_addr")),
         }
         self.empty: list[str] = []  # keys that we have, but whose value means "the default" in version 3
@@ -98,16 +97,12 @@ class Settings:
         self.old.update(flatten(entry, name + "."))
 
     def values(self, keys: dict[str, tuple[str, str]]) -> None:
-        if "gateway.token_auth_on" not in self.old:
-            self.notes.append(
-                "tokenAuthOn is true, as in later builds of WuKongIM 3. Set it to false if your clients have no tokens."
-            )
         if not self.old.get("api.listen_addr"):
             self.notes.append("The file has no api.listen_addr. The HTTP API listens on 127.0.0.1:5001.")
         for name, (ours, form) in keys.items():
             if name in self.old and form in FORMS:
                 value = self.old.pop(name)
-                if value or value is False:
+                if value is False or value not in ZEROS:
                     self.new[ours] = FORMS[form](value)
                 else:
                     self.empty.append(name)
@@ -127,6 +122,44 @@ class Settings:
                 f"other machines could use the HTTP API at {self.new['httpAddr']}, but now need a token",
                 "set a managerToken and send it from your back-end, or set httpOpen: true to let anybody read and change everything",
             )
+        else:
+            self.notes.append(
+                "WuKongIM's back-ends send no token, so they get 401. Set a managerToken and send it in the header token, "
+                "or set httpOpen: true to let whoever reaches the HTTP API read and change everything."
+            )
+
+    def retention(self) -> None:
+        """Version 3 only hides old messages unless it is told to delete them, and we always delete."""
+        deletes = self.old.pop("channel.message_retention_physical_gc_enable", False) is True
+        if "retention.maxAge" not in self.new:
+            return
+        self.new["retention.maxAge"] = re.sub(r"^(?=\d+m$)", "0h", self.new["retention.maxAge"])  # or it could mean months
+        if deletes:
+            self.new["retention.on"] = True
+        else:
+            self.report.warn(
+                "channel.message_retention_max_age only hid old messages, but retention.maxAge deletes them",
+                "the node starts once you set retention.on: true, or remove retention.maxAge, which shows them again",
+            )
+
+    def plugins(self, beside: Path) -> None:
+        """Plugins are on by default, so only their folder tells whether there are any."""
+        named = self.old.pop("plugin.dir", "")
+        folder = beside / (named or Path(self.new.get("rootDir", ""), "plugins"))
+        may_have_some = any(folder.glob("*.wkp")) if folder.is_dir() else bool(named)
+        if self.old.pop("plugin.enable", True) is not False and may_have_some:
+            self.report.warn(f"plugin.dir: the plugins in {folder} are left out", "install and configure them again on each node")
+
+    def rest(self) -> list[str]:
+        """Warns of what remains and matters. Returns the harmless keys."""
+        harmless = []
+        for name, value in self.old.items():
+            neutral, advice = MEANINGFUL.get(name, ((), "it is no setting of WuKongIM 3.4.6, so check what it did"))
+            if name in HARMLESS or value in neutral:
+                harmless.append(name)
+            else:
+                self.report.warn(f"{name} is left out", advice)
+        return harmless
 
     def root_dir(self) -> None:
         """The data directory is often a mount point, and a container loses whatever lies beside it."""
@@ -199,6 +232,8 @@ def convert(source: Path, out: Path, report: Report) -> None:
     settings = Settings(old, report)
     settings.values(keys)
     settings.doors()
+    settings.retention()
+    settings.plugins(source.parent)
     settings.root_dir()
     settings.listeners()
     settings.accounts()
@@ -206,6 +241,6 @@ def convert(source: Path, out: Path, report: Report) -> None:
     text = "".join(yaml_lines(settings.new))
     with out.open("x", encoding="utf-8") as file:
         file.write(text)
-    print_keys("not carried", list(settings.old))
+    print_keys("not needed", settings.rest())
     print_keys("empty or 0, so libwkim's default applies", settings.empty)
     print(*settings.notes, f"Wrote {out}. Next: wkim-server check-config -c {out}", sep="\n")

@@ -39,7 +39,10 @@ static void other_payloads_are_no_text(void **state)
     assert_false(read_ok("[1]").text);
     assert_false(read_ok("\"text\"").text);
     assert_false(read_ok("").text);
-    assert_false(read_ok("{\"kind\":\"text\",\"text\":\"t\",\"more\":1}").text_snapshot);
+    assert_true(read_ok("{\"kind\":\"text\",\"text\":\"t\",\"more\":1}").text_snapshot);
+    assert_false(read_ok("{\"kind\":\"text\",\"text\":\"\",\"more\":1}").text_snapshot);
+    assert_true(wk_event_payload_has_more(WK_LIT("{\"kind\":\"text\",\"text\":\"t\",\"a\":{}}")));
+    assert_false(wk_event_payload_has_more(WK_LIT("{\"kind\":\"text\",\"text\":\"\\\":,:\"}")));
     assert_true(read_ok("{\"kind\":\"text\",\"text\":\"t\"}").text_snapshot);
 }
 

@@ -41,10 +41,13 @@ test-tools: lint-deps test-deps ## tests of the test runner and of make lint
 	  "python3 test/lint/test_lint.py"
 
 .PHONY: unit-asan sanitized-unit server-asan server-tsan
-UNIT_BIN := $(filter $(addprefix $(B)/test/unit/,$(or $(addsuffix %,$(ONLY)),%)),$(TEST_BIN))
-SANITIZED_BIN := $(if $(ONLY),$(UNIT_BIN),$(TEST_BIN))
+# These parse what others send, or own most of the memory.
+ASAN_SHORT := base hook im link listen loop node peer proto session store wal
+UNIT_AREAS := $(or $(ONLY),$(if $(SHORT),$(ASAN_SHORT)))
+UNIT_BIN := $(filter $(addprefix $(B)/test/unit/,$(or $(addsuffix %,$(UNIT_AREAS)),%)),$(TEST_BIN))
+SANITIZED_BIN := $(if $(UNIT_AREAS),$(UNIT_BIN),$(TEST_BIN))
 
-unit-asan: test-deps ## the C tests under ASan and UBSan (ONLY="base wal/test_crash": prefixes below test/unit)
+unit-asan: test-deps ## the C tests under ASan and UBSan (ONLY="base wal/test_crash": prefixes below test/unit; SHORT=1: the main ones)
 	@$(MAKE) -j$(JOBS) --no-print-directory SAN=address sanitized-unit
 sanitized-unit: $(SANITIZED_BIN)
 	@JOBS=$(JOBS) sh test/sanitized.sh --programs-only $(B) $^

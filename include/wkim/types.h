@@ -66,7 +66,8 @@ enum wkim_channel_type {
     WKIM_CHANNEL_LIVE = 9,
     WKIM_CHANNEL_VISITORS = 10,
     WKIM_CHANNEL_AGENT = 11,
-    WKIM_CHANNEL_AGENT_GROUP = 12
+    WKIM_CHANNEL_AGENT_GROUP = 12,
+    WKIM_CHANNEL_THREAD = 13 /* docs/features/threads.md#thread-channels */
 };
 
 /* Device flags of the protocol; other values are accepted and kept. */

@@ -107,7 +107,7 @@ static size_t gather_channels(struct gather *g, const struct ft_found *found,
         if (!g->anyway && found->states.p[c.slot] != FT_CURRENT)
             continue;
         out[n] = ft_channel_find(q, c.key);
-        if (out[n] || q->uid.n)
+        if (out[n] || (q->uid.n && !ft_channel_find(q, ft_parent_key(&c))))
             continue;
         c.id.p = wk_arena_dup(&q->arena, c.id.p, c.id.n);
         out[n] = wk_arena_dup(&q->arena, &c, sizeof(c));
@@ -138,7 +138,6 @@ static int gather_merge(struct gather *g, const struct ft_found *found)
         if (n == FT_HITS_MAX)
             break;
         merged[n++] = hit;
-        hit.channel->has_hits = true;
     }
     while (rc == WKIM_OK && n < FT_HITS_MAX && old < q->n_hits)
         merged[n++] = q->hits[old++];

@@ -7,6 +7,7 @@
 #include "base/fold.h"
 #include "base/host.h"
 #include "crypto/crypto.h"
+#include "proto/thread_id.h"
 #include "quota/shares.h"
 
 #define FORMAT 6 /* raise it when the schema or the tokens change */
@@ -26,6 +27,14 @@ static const char schema[] =
     " INSERT INTO terms(terms, rowid, text)"
     "  SELECT 'delete', old.id, text FROM source WHERE id = old.source;"
     " DELETE FROM source WHERE id = old.source; END;";
+
+/* The spans of thread channels, by the key of their parent.  An index without this table has no
+ * threads, so it needs no rebuild. */
+static const char thread_schema[] =
+    "CREATE TABLE IF NOT EXISTS thread(number INTEGER PRIMARY KEY, parent);"
+    "CREATE INDEX IF NOT EXISTS thread_parent ON thread(parent);"
+    "CREATE TRIGGER IF NOT EXISTS span_removed AFTER DELETE ON span BEGIN"
+    " DELETE FROM thread WHERE number = old.number; END;";
 
 /* The messages of slot ?1 and channel ?2 with a seq from ?3 to ?4. */
 #define RANGE                                                                                      \
@@ -63,6 +72,10 @@ static const char *const statements[FT_STATEMENTS] = {
     [FT_CLEAR_SPANS] = ("DELETE FROM span WHERE number IN " FIRST_SPANS),
     [FT_SLOT_CHANNELS] = "SELECT slot, channel, name FROM span WHERE slot = ?",
     [FT_ID_CHANNELS] = "SELECT slot, channel, name FROM span WHERE channel BETWEEN ?1 AND ?1 + 255",
+    [FT_ADD_THREAD] = "INSERT INTO thread VALUES(?, ?)",
+    [FT_ANY_THREAD] = "SELECT 1 FROM thread",
+    [FT_THREADS] =
+        "SELECT DISTINCT slot, channel, name FROM thread JOIN span USING(number) WHERE parent = ?",
     [FT_DELETE_CURSOR] = "DELETE FROM cursor WHERE slot = ?",
     [FT_CURSOR] = "SELECT value FROM cursor WHERE slot = ?",
     [FT_SET_CURSOR] = "INSERT INTO cursor VALUES(?, ?) ON CONFLICT(slot) DO UPDATE SET value = ?2",
@@ -96,6 +109,15 @@ int64_t ft_digest(wkim_slice bytes)
 int64_t ft_channel_key(wkim_slice stored_id, uint8_t type)
 {
     return (ft_digest(stored_id) & ~(int64_t)UINT8_MAX) | type;
+}
+
+int64_t ft_parent_key(const struct ft_channel *c)
+{
+    struct wk_thread_id thread;
+
+    if (!wk_thread_id_read(&thread, (uint8_t)c->key, c->id))
+        return 0;
+    return ft_channel_key(wk_thread_parent_id(&thread), thread.parent_type);
 }
 
 /* Our statements are valid, so the file is at fault unless the machine or a deadline is. */
@@ -231,6 +253,7 @@ void ft_open(struct ft_db *db, const struct wk_fulltext *f)
         db->error = ft_prefixes_register(db->sql);
     index_check_schema(db, f);
     ft_exec(db, "CREATE TABLE IF NOT EXISTS compaction(begun INTEGER PRIMARY KEY, at)");
+    ft_exec(db, thread_schema);
     for (size_t i = 0; i < FT_STATEMENTS; i++)
         db->statements[i] = index_prepare(db, statements[i]);
 }

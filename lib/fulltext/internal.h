@@ -49,6 +49,9 @@ enum ft_statement {
     FT_CLEAR_SPANS,
     FT_SLOT_CHANNELS,
     FT_ID_CHANNELS,
+    FT_ADD_THREAD,
+    FT_ANY_THREAD,
+    FT_THREADS,
     FT_DELETE_CURSOR,
     FT_CURSOR,
     FT_SET_CURSOR,
@@ -165,7 +168,7 @@ struct ft_channel {
     int64_t key;     /* a digest of the id, with the type in its lowest byte */
     uint32_t slot;
     uint8_t type;
-    bool has_hits, denied;
+    bool has_hits, denied, is_checked;
     uint64_t cleared_seq;
 };
 
@@ -229,6 +232,7 @@ bool ft_step(struct ft_db *db, sqlite3_stmt *statement);
 bool ft_is_damaged(const struct ft_db *db);
 int64_t ft_digest(wkim_slice bytes);
 int64_t ft_channel_key(wkim_slice stored_id, uint8_t type);
+int64_t ft_parent_key(const struct ft_channel *c); /* 0 unless it is a thread channel */
 
 /* rows.c: changes need a transaction, and ft_flush before it commits. */
 void ft_add(struct ft_db *db, const struct ft_channel *channel, int64_t seq,

@@ -41,7 +41,10 @@ static int64_t rows_span(struct ft_db *db, const struct ft_channel *channel, int
         ft_run(db, FT_ADD_SPAN, "iiib", channel->key, top, slot, channel->id);
     const int64_t number =
         found ? sqlite3_column_int64(found, 0) : sqlite3_last_insert_rowid(db->sql);
+    const int64_t parent = found ? 0 : ft_parent_key(channel);
     sqlite3_reset(found);
+    if (parent)
+        ft_run(db, FT_ADD_THREAD, "ii", number, parent);
     if (!db->error && (number < 0 || number >= INT32_MAX))
         db->error = SQLITE_CORRUPT; /* a rebuild numbers the spans from 1 again */
     return db->error ? 0 : number;

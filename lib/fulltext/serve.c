@@ -15,14 +15,14 @@ struct job {
     uint64_t arrived_us;
 };
 
-/* Appends the indexed channels that a statement selects, if their slot is to be scanned. */
+/* Appends the indexed channels that a statement selects, if their slot is to be scanned.  Unless
+ * `type` is 0, others are left out. */
 static void serve_add_channels(struct ft_db *db, struct ft_query *q, sqlite3_stmt *row,
-                               const uint8_t *states, enum ft_state least)
+                               int64_t type, const uint8_t *states, enum ft_state least)
 {
     for (bool more = row != NULL; more; more = ft_step(db, row)) {
         const uint32_t slot = (uint32_t)sqlite3_column_int64(row, 0);
-        const int64_t key = sqlite3_column_int64(row, 1),
-                      type = ft_number(q->request, "channel_type");
+        const int64_t key = sqlite3_column_int64(row, 1);
         const void *id = sqlite3_column_blob(row, 2);
         const struct ft_channel c = { .id = wk_slice(id, (size_t)sqlite3_column_bytes(row, 2)),
                                       .key = key,
@@ -36,23 +36,42 @@ static void serve_add_channels(struct ft_db *db, struct ft_query *q, sqlite3_stm
     }
 }
 
+/* A search of a chat covers its threads. */
+static void serve_add_threads(struct ft_db *db, struct ft_query *q, const uint8_t *states,
+                              enum ft_state least)
+{
+    sqlite3_stmt *any = ft_run(db, FT_ANY_THREAD, "");
+    const size_t n_parents = any ? q->n_channels : 0;
+
+    sqlite3_reset(any);
+    for (size_t i = 0; i < n_parents && !db->error; i++) {
+        sqlite3_stmt *threads = ft_run(db, FT_THREADS, "i", q->channels[i].key);
+
+        serve_add_channels(db, q, threads, 0, states, least);
+    }
+}
+
 static void serve_find_channels(struct ft_db *db, struct ft_query *q, const struct ft_part *part,
                                 const uint8_t *states)
 {
     const enum ft_state least = part->anyway ? FT_BEHIND : FT_CURRENT;
+    const int64_t only = ft_number(q->request, "channel_type");
 
     for (uint32_t i = 0; !part->channels.n && i < q->owner->n_slots; i++)
         if (states[i] >= least)
-            serve_add_channels(db, q, ft_run(db, FT_SLOT_CHANNELS, "i", (int64_t)i), states, least);
+            serve_add_channels(db, q, ft_run(db, FT_SLOT_CHANNELS, "i", (int64_t)i), only, states,
+                               least);
     for (struct wk_cursor in = wk_cursor(part->channels); wk_cursor_left(&in) && !in.bad;) {
         const uint8_t type = wk_cursor_u8(&in);
         const struct ft_channel c = ft_channel_of(q->owner, wk_cursor_str(&in), type);
 
         if (!type)
-            serve_add_channels(db, q, ft_run(db, FT_ID_CHANNELS, "i", c.key), states, least);
+            serve_add_channels(db, q, ft_run(db, FT_ID_CHANNELS, "i", c.key), only, states, least);
         else if (states[c.slot] >= least && ft_channel_append(q, c) != WKIM_OK)
             db->error = SQLITE_NOMEM;
     }
+    if (part->channels.n)
+        serve_add_threads(db, q, states, least);
 }
 
 /* Appends a condition that any field matches: its own text in `texts`, or else `all`. */

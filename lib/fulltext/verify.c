@@ -3,6 +3,7 @@
 #include "base/level.h"
 #include "crypto/crypto.h"
 #include "node/reply.h"
+#include "proto/thread_id.h"
 
 #define PAGE_BYTES_MAX (32U << 20)
 #define MESSAGE_BYTES (1U << 20) /* that one under way counts for against bytes_max */
@@ -13,7 +14,7 @@
 
 struct access {
     struct ft_query *query;
-    size_t *channels; /* those that are asked */
+    struct ft_channel **channels; /* those that are asked */
 };
 
 struct page {
@@ -52,16 +53,18 @@ static int verify_ask_rule(void *user, size_t i, wkim_queue *queue)
 {
     const struct access *a = user;
     const struct ft_query *q = a->query;
-    const struct ft_channel *c = &q->channels[a->channels[i]];
+    const struct ft_channel *c = a->channels[i];
+    /* A thread has no conversation, from which its cleared position could be known already. */
+    const int action = wk_is_thread(c->type, c->id) ? WKIM_ACTION_READ : WKIM_ACTION_SEARCH;
 
-    return wkim_access_check(q->owner->node, q->uid, c->id, c->type, WKIM_ACTION_SEARCH, queue, i);
+    return wkim_access_check(q->owner->node, q->uid, c->id, c->type, action, queue, i);
 }
 
 static int verify_on_rule(void *user, size_t i, const wkim_reply *reply)
 {
     const struct access *a = user;
     const wkim_access *access = wkim_reply_access(reply);
-    struct ft_channel *c = &a->query->channels[a->channels[i]];
+    struct ft_channel *c = a->channels[i];
 
     c->denied = !access;
     if (access)
@@ -71,19 +74,23 @@ static int verify_on_rule(void *user, size_t i, const wkim_reply *reply)
 
 int ft_check_access(struct ft_query *q)
 {
-    struct access a = { q, wk_arena_alloc(&q->arena, (q->n_channels + 1) * sizeof(size_t)) };
+    struct access a = { q, (struct ft_channel **)wk_arena_alloc(
+                               &q->arena, (q->n_hits + 1) * sizeof(struct ft_channel *)) };
     size_t count = 0, kept = 0;
 
     if (!a.channels)
         return WKIM_ENOMEM;
-    for (size_t i = 0; i < q->n_channels; i++) {
-        struct ft_channel *c = &q->channels[i];
+    for (size_t i = 0; i < q->n_hits; i++) {
+        struct ft_channel *c = q->hits[i].channel;
 
+        if (c->is_checked)
+            continue;
+        c->is_checked = true;
         /* Conversation lists hide the chat with the system account. */
         c->denied = c->type == WKIM_CHANNEL_PERSON &&
                     wk_slice_eq(verify_name(c, q->uid), WK_LIT(WKIM_SYSTEM_UID));
-        if (c->has_hits && !c->denied)
-            a.channels[count++] = i;
+        if (!c->denied)
+            a.channels[count++] = c;
     }
     const int rc = ft_calls(q->owner, count, verify_ask_rule, verify_on_rule, &a, q->deadline_ms);
     for (size_t i = 0; i < q->n_hits; i++) {
@@ -174,6 +181,10 @@ static int verify_result(struct page *p, size_t i, const wkim_message *m, wkim_s
                          wkim_slice answer)
 {
     const struct wk_fulltext_limits *limits = &p->query->limits;
+    const wkim_slice uid = p->query->uid;
+    struct wk_thread_name room;
+    const wkim_slice name =
+        wk_thread_name_for(&room, m->channel_type, verify_name(p->hits[i].channel, uid), uid);
 
     if (wk_now_ms() > p->query->deadline_ms)
         return wk_refuse(WKIM_ETIMEOUT, "the page took too long: lower limit");
@@ -184,8 +195,7 @@ static int verify_result(struct page *p, size_t i, const wkim_message *m, wkim_s
         "{sI so sI so so so si so sI so so}", "message_id", (json_int_t)m->message_id,
         "message_idstr", json_sprintf("%lld", (long long)m->message_id), "message_seq",
         (json_int_t)m->message_seq, "client_msg_no", verify_string(m->client_msg_no), "from_uid",
-        verify_string(m->from_uid), "channel_id",
-        verify_string(verify_name(p->hits[i].channel, p->query->uid)), "channel_type",
+        verify_string(m->from_uid), "channel_id", verify_string(name), "channel_type",
         m->channel_type, "topic", verify_string(m->topic), "timestamp",
         (json_int_t)(m->timestamp_ms / 1000), "payload",
         verify_payload(p->query, m->payload, searched), "payload_json", verify_string(m->payload));

@@ -338,7 +338,8 @@ static void answer_put_error(const struct wk_req *r, struct wk_jsonbuf *b, int s
                              const char *message)
 {
     if (r->route && wk_req_options(r)->compat[WK_COMPAT_SEND_RESULT] &&
-        strcmp(r->route->path, "/message/send") == 0)
+        (strcmp(r->route->path, "/message/send") == 0 ||
+         strcmp(r->route->path, "/channel/thread/summaries") == 0))
         wk_jsonbuf_member_cstr(b, "error", message);
     if (!r->route || strncmp(r->route->path, "/manager/v1/", strlen("/manager/v1/")) != 0)
         return;

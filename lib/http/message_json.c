@@ -1,6 +1,7 @@
 #include "http/message_json.h"
 
 #include "http/text.h"
+#include "proto/thread_id.h"
 
 #include <wkim/id.h>
 
@@ -70,10 +71,13 @@ static char *json_put_quote_if(char *p, int quoted)
 }
 
 /* The channel as the reader knows it: no suffix, and of a pair the other side. */
-static wkim_slice json_plain_channel(const wkim_message *m, wkim_slice uid)
+static wkim_slice json_plain_channel(const wkim_message *m, wkim_slice uid,
+                                     struct wk_thread_name *room)
 {
     wkim_channel_id id;
 
+    if (wk_is_thread(m->channel_type, m->channel_id))
+        return wk_thread_name_for(room, m->channel_type, m->channel_id, uid);
     wkim_channel_id_read(&id, m->channel_type, m->channel_id);
     const wkim_slice peer = wkim_channel_id_peer(&id, uid);
 
@@ -83,9 +87,10 @@ static wkim_slice json_plain_channel(const wkim_message *m, wkim_slice uid)
 static void json_put_message(struct wk_jsonbuf *b, const wkim_message *m, struct wk_reader reader,
                              int quoted)
 {
+    struct wk_thread_name room;
     wkim_slice from = reader.is_version3 ? m->from_uid : wk_message_json_from(m->from_uid);
     wkim_slice channel = reader.uid.n
-                             ? json_plain_channel(m, reader.uid)
+                             ? json_plain_channel(m, reader.uid, &room)
                              : wk_message_json_channel(m->channel_id, m->channel_type, from);
     char *p = wk_jsonbuf_room(
         b, FIXED_MAX + WK_JSON_BASE64_MAX(m->payload.n) + m->events.n +

@@ -194,8 +194,12 @@ int wk_req_try(struct wk_http_call *c,
 int wk_req_call(struct wk_http_call *c,
                 void (*then)(struct wk_http_call *c, const wkim_reply *reply), int rc)
 {
-    if (wk_req_try(c, then, rc) != WKIM_OK)
-        wk_answer_code(c->req, rc, NULL);
+    if (wk_req_try(c, then, rc) == WKIM_OK)
+        return WKIM_OK;
+    const wkim_error *cause = wkim_last_error();
+    const bool is_named = (rc == WKIM_EINVAL || rc == WKIM_EUNSUPPORTED) && cause->code == rc;
+
+    wk_answer_code(c->req, rc, is_named ? cause->text : NULL);
     return rc;
 }
 

@@ -1,18 +1,69 @@
 /* What an id tells, and bytes that requests and answers share: the prefix of a SEND, the key of a
  * channel, rows. */
 #include "im/internal.h"
+#include "base/be64.h"
+#include "im/parent.h"
 #include "im/stored_key.h"
 
 uint32_t im_channel_slot(const struct wk_cluster *c, uint8_t type, wkim_slice stored_id)
 {
-    wkim_channel_id id;
+    struct wk_thread_id room;
 
-    wkim_channel_id_read(&id, type, stored_id);
-    return wk_cluster_slot_of(c, id.base);
+    return wk_cluster_slot_of(c, wk_channel_place(&room, type, stored_id));
 }
 
 #define PUSH_BIT ((uint64_t)IM_SEND_PUSH << 56)
 _Static_assert((uint64_t)WK_NODES_MAX << 53 <= PUSH_BIT, "im_conn_of leaves the bit free");
+
+/* A reply to a thread has more in front of its record: THREAD_MARK, with which no record begins,
+ * str thread, u64 root_seq.  `thread` is the parent's key, and for each user of a direct chat
+ * str uid, str their id of the thread.  So whoever holds the request can borrow these. */
+#define THREAD_MARK 0
+
+static void codec_put_thread(struct wk_buf *out, const struct im_send_head *h,
+                             const struct wk_record *r)
+{
+    struct wk_buf thread = WK_BUF_INIT;
+    struct wk_thread_name name;
+    struct wk_thread_id room;
+    const struct wk_channel_key key =
+        im_parent_key(&(struct wk_channel_key){ r->channel_type, r->channel_id }, &room);
+    const wkim_channel_id parent = im_key_id(&key);
+
+    im_channel_key_encode(&thread, key.type, key.id);
+    for (uint8_t i = 0; i < parent.n_uids; i++) {
+        const wkim_slice uid = parent.uids[i];
+
+        wk_buf_str(&thread, uid);
+        wk_buf_str(&thread, wk_thread_name_for(&name, r->channel_type, r->channel_id, uid));
+    }
+    wk_buf_u8(out, THREAD_MARK);
+    wk_buf_str(out, wk_buf_slice(&thread));
+    wk_buf_u64(out, h->root_seq);
+    out->oom |= thread.oom;
+    wk_buf_fini(&thread);
+}
+
+void im_send_set_root(struct wk_blob *request, const struct im_send_head *h, uint64_t root_seq)
+{
+    WK_ASSERT(h->in_thread);
+    (void)wk_put_be64(request->p + (h->record.p - request->p) - sizeof(root_seq), root_seq);
+}
+
+wkim_slice im_send_thread_name(wkim_slice thread, wkim_slice uid)
+{
+    struct wk_cursor c = wk_cursor(thread);
+    struct wk_channel_key parent;
+
+    im_channel_key_decode(&c, &parent);
+    while (wk_cursor_left(&c) && !c.bad) {
+        const wkim_slice user = wk_cursor_str(&c), name = wk_cursor_str(&c);
+
+        if (wk_slice_eq(user, uid))
+            return name;
+    }
+    return WK_LIT("");
+}
 
 void im_send_encode(struct wk_buf *out, const struct im_send_head *h, const struct wk_record *r)
 {
@@ -22,6 +73,8 @@ void im_send_encode(struct wk_buf *out, const struct im_send_head *h, const stru
         wk_buf_str(out, h->uids);
     if (h->bits & IM_SEND_DEVICE)
         wk_buf_str(out, h->device_id);
+    if (h->in_thread)
+        codec_put_thread(out, h, r);
     wk_record_encode(out, r);
 }
 
@@ -38,6 +91,12 @@ int im_send_decode(struct im_send_head *h, wkim_slice in)
         h->uids = wk_cursor_str(&c);
     if (h->bits & IM_SEND_DEVICE)
         h->device_id = wk_cursor_str(&c);
+    if (wk_cursor_left(&c) && *c.p == THREAD_MARK) {
+        (void)wk_cursor_u8(&c);
+        h->in_thread = true;
+        h->thread = wk_cursor_str(&c);
+        h->root_seq = wk_cursor_u64(&c);
+    }
     h->record = wk_cursor_rest(&c);
     return c.bad || h->record.n == 0 ? WKIM_EPROTO : WKIM_OK;
 }
@@ -50,7 +109,15 @@ int im_send_read(struct im_send_head *h, struct wk_record *r, wkim_channel_id *c
         rc = wk_record_decode(r, h->record);
     if (rc != WKIM_OK)
         return rc;
-    wkim_channel_id_read(ch, r->channel_type, r->channel_id);
+    struct wk_channel_key key = { r->channel_type, r->channel_id };
+    if (h->in_thread) {
+        struct wk_cursor thread = wk_cursor(h->thread);
+
+        im_channel_key_decode(&thread, &key);
+        if (thread.bad || r->channel_id.n > WK_THREAD_ID_BYTES_MAX)
+            return WKIM_EPROTO;
+    }
+    wkim_channel_id_read(ch, key.type, key.id);
     return wk_uid_fits(r->from_uid) && wk_channel_id_fits(ch) ? WKIM_OK : WKIM_ETOOBIG;
 }
 

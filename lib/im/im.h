@@ -36,7 +36,12 @@ enum im_op_bits {
     IM_TIMED = 128
 };
 /* Further bits of ops.def, above those of frees.h. */
-enum im_op_rights { IM_AS_USER = 1 << 16, IM_OWN_DATA = 1 << 17 };
+enum im_op_rights {
+    IM_AS_USER = 1 << 16,
+    IM_OWN_DATA = 1 << 17,
+    IM_NO_THREAD = 1 << 20,
+    IM_NO_THREAD_OF_UID = 1 << 21
+};
 unsigned im_op_rights(uint16_t op);
 uint32_t im_op_level(uint16_t op);   /* the feature level that it needs */
 const char *im_op_name(uint16_t op); /* "SEND"; "unknown": of a newer version */
@@ -403,6 +408,11 @@ struct im_send_head {
     wkim_slice device_id; /* IM_SEND_DEVICE */
     wkim_slice record;
     bool push;         /* set by the leader from level 3: with a row of the push queue */
+    /* From level 10: it goes to a thread channel.  root_seq is 0 until the leader has found it.
+     * Decoding sets `thread` to what the encoder has derived from the thread's id. */
+    bool in_thread;
+    uint64_t root_seq;
+    wkim_slice thread;
 };
 /* `push` is stored as this bit of the request's second byte, the unused top bit of `conn`. */
 #define IM_SEND_PUSH 0x80
@@ -414,8 +424,8 @@ const struct wk_quota *im_quota_of_send(const struct im *im, const struct im_sen
 /* For done() of IM_SEND_PEER.  True: the receiver lets the sender through, and the same call is on
  * its way to the slot of the channel, as IM_SEND; done() comes again. */
 bool im_send_goes_on(struct wk_cluster *c, struct wk_call *call);
-/* The request with its record and what the id of its channel says.  WKIM_ETOOBIG: no row has room
- * for the ids. */
+/* The request with its record and what the id of its channel says; for a thread, that of its
+ * parent.  WKIM_ETOOBIG: no row has room for the ids. */
 int im_send_read(struct im_send_head *h, struct wk_record *r, wkim_channel_id *ch, wkim_slice in);
 void im_channel_key_encode(struct wk_buf *out, uint8_t type, wkim_slice id);
 /* Bad also when no row has room for the id. */

@@ -238,6 +238,7 @@ struct im_slot {
 
     bool leads;                /* from lead() to unlead() */
     uint64_t led_ms;           /* when lead() came */
+    struct wk_map root_searches; /* threads whose SENDs wait (message/root_search.c) */
     struct wk_map live;        /* channels with viewers (deliver/live.c) */
     uint8_t mentions;          /* the index's version (channel/mention.c); 0: off or unknown */
     bool replies;              /* the index is known to be on (channel/thread.c) */
@@ -310,6 +311,7 @@ struct im_slot {
         uint64_t epoch;         /* differs from that of the slot's next state */
         uint64_t scan_at_ms;
         bool erasing;           /* rows may wait to be erased */
+        bool thread_ended;      /* Apply has raised a thread's floor, and nobody was woken yet. */
         bool woken;             /* ... since the step under way began, which may not see them */
         bool loading;           /* the expiry index into its filter (channel/expiring.h) */
         bool scanning;          /* in the middle of a pass */

@@ -44,7 +44,7 @@ uint32_t im_op_level(uint16_t op)
 
 unsigned im_op_rights(uint16_t op)
 {
-    return op < IM_OPS ? ops[op].bits & (IM_AS_USER | IM_OWN_DATA) : 0;
+    return op < IM_OPS ? ops[op].bits & ~0xffffU : 0;
 }
 
 uint8_t im_op_bits(uint16_t op)

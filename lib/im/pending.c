@@ -178,6 +178,14 @@ static int pending_add_message(struct wk_store *st, uint32_t slot, enum im_pendi
     }
     if (!c.bad && im_channel_key_fits(&key))
         rc = wk_message_get(st, slot, &key, m.seq, &row);
+    if (rc == WKIM_OK && key.type == WKIM_CHANNEL_THREAD) {
+        struct wk_row_channel thread = { 0 };
+
+        rc = wk_channel_get(st, slot, &key, &thread);
+        rc = rc == WKIM_ENOTFOUND ? WKIM_OK : rc;
+        h.root_seq = thread.root_seq;
+        h.in_thread = thread.root_seq != 0;
+    }
     if (rc == WKIM_OK && what == IM_PENDING_OFFLINE &&
         wk_record_decode(&r, wk_buf_slice(&row)) == WKIM_OK)
         im_send_encode(&send, &h, &r);
@@ -284,7 +292,7 @@ bool im_message_may_have_changed(const struct im *im, const struct wk_record *co
     const uint64_t skew_ms = 1000; /* an earlier leader may have stamped the message */
     const struct wk_channel_key key = { copy->channel_type, copy->channel_id };
     struct wk_cluster *cl = im->opt.cluster;
-    struct wk_slot *slot = wk_cluster_slot(cl, wk_cluster_slot_of(cl, im_key_id(&key).base));
+    struct wk_slot *slot = wk_cluster_slot(cl, im_channel_slot(cl, key.type, key.id));
 
     return !wk_slot_term(slot) || im_slot_of(slot)->altered_ms + skew_ms >= copy->timestamp_ms;
 }

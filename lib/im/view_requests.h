@@ -13,4 +13,9 @@
     X(u64, max_bytes) X(viewer, viewer) X(tagged, pinned_from)
 /* clang-format on */
 IM_REQUEST(im_history_view, IM_HISTORY_VIEW_FIELDS)
+
+/* key: the parent.  root_ids: (u64 message_id)* */
+#define IM_THREAD_SUMMARIES_FIELDS(X)                                                              \
+    X(key, key) X(uid, uid) X(flag, with_last_reply) X(bytes, root_ids)
+IM_REQUEST(im_thread_summaries, IM_THREAD_SUMMARIES_FIELDS)
 #endif

@@ -6,6 +6,7 @@
 #include "cluster/lossy.h"
 #include "im/channel/due.h"
 #include "im/channel/msgno.h"
+#include "proto/thread_id.h"
 #include "store/browse.h"
 
 #define AHEAD_MAX 16777216 /* a position further ahead is one that a back-end made up */
@@ -33,11 +34,10 @@ static int numbers_last(const struct numbers *n, uint32_t slot, const struct wk_
 static int numbers_keep(struct numbers *n, const struct wk_channel_key *key, uint64_t seq)
 {
     struct wk_row_channel row = { 0 };
-    wkim_channel_id id;
+    struct wk_thread_id room;
     uint64_t last = 0;
 
-    wkim_channel_id_read(&id, key->type, key->id);
-    const uint32_t slot = wk_crc32_ieee(id.base) % n->slots;
+    const uint32_t slot = wk_crc32_ieee(wk_channel_place(&room, key->type, key->id)) % n->slots;
     if (!n->lost[slot])
         return WKIM_OK;
     const int rc = numbers_last(n, slot, key, &row, &last);

@@ -1,7 +1,8 @@
 #include "proto/id.h"
 #include "base/hash.h"
+#include "proto/thread_id.h"
 
-#define CMD_SUFFIX WK_LIT("____cmd")
+#define CMD_SUFFIX WK_LIT(WK_CMD_SUFFIX)
 #define SPECIAL "@#&"
 
 _Static_assert(WK_CHANNEL_ID_BYTES_MAX + sizeof("____cmd") - 1 <= WK_ID_BYTES_MAX,
@@ -59,7 +60,7 @@ static bool id_is_pair(uint8_t type)
 void wkim_channel_id_read(wkim_channel_id *out, uint8_t type, wkim_slice stored)
 {
     *out = (wkim_channel_id){ .stored = stored, .base = stored, .channel_type = type };
-    if (wk_slice_ends_with(stored, CMD_SUFFIX)) {
+    if (wk_id_is_command(stored)) {
         out->command = 1;
         out->base.n -= CMD_SUFFIX.n;
     }
@@ -128,11 +129,32 @@ static void id_put_pair(struct wk_buf *out, wkim_slice a, wkim_slice b)
     wk_buf_bytes(out, b.p, b.n);
 }
 
+/* Appends nothing and returns false unless the name is that of a thread in a direct chat. */
+static bool id_put_direct_thread(struct wk_buf *out, wkim_slice name, wkim_slice uid)
+{
+    struct wk_buf pair = WK_BUF_INIT;
+    struct wk_thread_name stored;
+    struct wk_thread_id thread;
+
+    if (!wk_thread_id_parse(&thread, name) || thread.parent_type != WKIM_CHANNEL_PERSON)
+        return false;
+    wk_channel_id_put(&pair, WKIM_CHANNEL_PERSON, wk_thread_parent_id(&thread), uid, false);
+    const wkim_slice id =
+        wk_thread_id_write(&stored, WKIM_CHANNEL_PERSON, wk_buf_slice(&pair), thread.root_id);
+
+    wk_buf_bytes(out, id.p, id.n);
+    out->oom |= pair.oom;
+    wk_buf_fini(&pair);
+    return id.n != 0;
+}
+
 void wk_channel_id_put(struct wk_buf *out, uint8_t type, wkim_slice name, wkim_slice uid,
                        bool command)
 {
     wkim_channel_id id;
 
+    if (type == WKIM_CHANNEL_THREAD && !command && id_put_direct_thread(out, name, uid))
+        return;
     wkim_channel_id_read(&id, type, name);
     wkim_slice a = id.base, b = uid;
     if (id_is_pair(type) && id.n_uids) {
@@ -165,4 +187,38 @@ void wk_channel_id_put_command(struct wk_buf *out, const wkim_channel_id *id)
 {
     wk_buf_bytes(out, id->base.p, id->base.n);
     wk_buf_bytes(out, CMD_SUFFIX.p, CMD_SUFFIX.n);
+}
+
+/* ---- the parents of threads ------------------------------------------------------------------ */
+
+wkim_slice wk_thread_name_for(struct wk_thread_name *out, uint8_t type, wkim_slice stored,
+                              wkim_slice uid)
+{
+    struct wk_thread_id thread;
+    wkim_channel_id parent;
+
+    if (!wk_thread_id_read(&thread, type, stored))
+        return stored;
+    wkim_channel_id_read(&parent, thread.parent_type, wk_thread_parent_id(&thread));
+    const wkim_slice peer = wkim_channel_id_peer(&parent, uid);
+
+    return peer.n ? wk_thread_id_write(out, thread.parent_type, peer, thread.root_id) : stored;
+}
+
+bool wk_thread_is_of_others(const struct wk_thread_id *t, wkim_slice uid)
+{
+    wkim_channel_id parent;
+
+    wkim_channel_id_read(&parent, t->parent_type, wk_thread_parent_id(t));
+    return parent.n_uids && !wkim_channel_id_peer(&parent, uid).n;
+}
+
+wkim_slice wk_channel_place(struct wk_thread_id *room, uint8_t type, wkim_slice stored)
+{
+    wkim_channel_id id;
+
+    if (wk_thread_id_read(room, type, stored))
+        return wk_thread_parent_id(room);
+    wkim_channel_id_read(&id, type, stored);
+    return id.base;
 }

@@ -28,4 +28,10 @@ void wk_channel_id_put(struct wk_buf *out, uint8_t type, wkim_slice name, wkim_s
 void wk_channel_id_put_command(struct wk_buf *out, const wkim_channel_id *id);
 /* Whether it names an agent channel as "user@agent". */
 bool wk_names_agent_pair(uint8_t type, wkim_slice name);
+
+#define WK_CMD_SUFFIX "____cmd"
+static inline bool wk_id_is_command(wkim_slice stored)
+{
+    return wk_slice_ends_with(stored, WK_LIT(WK_CMD_SUFFIX));
+}
 #endif

@@ -3,8 +3,8 @@
 #include "store/browse.h"
 
 /* Up to 1: updated_ms; 2: keep; 3: renewed; 4: has_roles; 5: has_sleepers; 6: send_ban_direct;
- * 7: slow_mode_s */
-#define FORMAT 8
+ * 7: slow_mode_s; 8: hidden_to */
+#define FORMAT 10
 
 enum {
     FLAG_BAN = 1,
@@ -35,8 +35,10 @@ static uint8_t channel_flags_of(const struct wk_row_channel *r)
 /* The oldest that holds the row, so that earlier releases can read it. */
 static uint8_t channel_format_of(const struct wk_row_channel *row)
 {
-    if (row->hidden_to[0] || row->hidden_to[1])
+    if (row->root_seq || row->has_threads)
         return FORMAT;
+    if (row->hidden_to[0] || row->hidden_to[1])
+        return 8;
     if (row->open || row->slow_mode_s)
         return 7;
     if (row->send_bans_lifted || row->send_ban_direct)
@@ -96,6 +98,10 @@ void wk_channel_put(struct wk_txn *t, uint32_t slot, const struct wk_channel_key
         wk_buf_varint(b, row->hidden_to[0]);
         wk_buf_varint(b, row->hidden_to[1]);
     }
+    if (format >= 10) {
+        wk_buf_varint(b, row->root_seq);
+        wk_buf_u8(b, row->has_threads);
+    }
     wk_txn_put_end(t);
 }
 
@@ -154,6 +160,10 @@ static int channel_decode(void *arg, wkim_slice value)
     if (format >= 8) {
         row.hidden_to[0] = wk_cursor_varint(&c);
         row.hidden_to[1] = wk_cursor_varint(&c);
+    }
+    if (format >= 10) {
+        row.root_seq = wk_cursor_varint(&c);
+        row.has_threads = wk_cursor_u8(&c);
     }
     if (c.bad || wk_cursor_left(&c) != 0 || (row.known_only && format < 4))
         return WKIM_ECORRUPT;

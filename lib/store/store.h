@@ -217,6 +217,9 @@ struct wk_row_channel {
     /* From feature level 7, for each user whom the id names: messages up to here were sent before
      * that uid was erased, and are hidden from it.  0 once they are below retained_from. */
     uint64_t hidden_to[2];
+    /* From feature level 10 (im/channel/thread_channels.h). */
+    uint64_t root_seq; /* of a thread: the number of its root in the parent; 0: it has no link */
+    bool has_threads;  /* A thread has been linked to one of its messages. */
 };
 void wk_channel_put(struct wk_txn *t, uint32_t slot, const struct wk_channel_key *ch,
                     const struct wk_row_channel *row);

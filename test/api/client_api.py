@@ -98,6 +98,7 @@ class Scene:
                 payload={"kind": "text", "text": "hush"})
         message = user.send(PRIVATE, header={"red_dot": 1})
         user.send(PRIVATE, header={"sync_once": 1})
+        user.send(PRIVATE, thread_root_message_id=message)
         user.ok("/message/reaction", message_id=message, emoji="+1", on=True)
         user.ok("/channel/read", message_seq="1")
         file = user.ok("/file/upload", size=1, content_type="a/b")["file_id"]
@@ -116,7 +117,8 @@ class Scene:
                 "message_seqs": [1, 2, 3], "client_msg_no": "stream", "from_uid": "insider", "include_private": 1,
                 "message_seq": 2, "last_message_seq": 2, "update_cursor": cursor, "include": ["reactions"],
                 "emoji": "+1", "on": True, "unread": 3, "pinned": True, "size": 1, "content_type": "a/b",
-                "file_ids": [file], "device_id": "phone", "provider": "fcm", "token": "abc", "enforce": False}
+                "file_ids": [file], "device_id": "phone", "provider": "fcm", "token": "abc", "enforce": False,
+                "root_message_ids": [message], "include_last_reply": 1}
         if path == "/channel/messageupdates":
             return {**body, "include": ["reactions", "reads"]}
         if path == "/message/event":

@@ -36,6 +36,7 @@ SHORT = """
 /metrics/cluster /metrics/system /migrate/result /plugin/bind /plugins /push/devices /readyz /room/info /route /route/batch /tag /tags
 /top/v1/snapshot /user/blocked /user/devices /user/onlinestatus /user/presence /user/send_ban /user/systemuids /varz /varz/setting
 /web /web/* /web/status /group/bans /manager/v1/channel/blocks /manager/v1/refusals /manager/v1/refusals/node
+/channel/thread/summaries
 """.split()
 # Unless the method is GET, these change something, or may. They are never repeated.
 WRITES = """

@@ -26,6 +26,7 @@ REFUSED = """/channel/messagesync /messages /message /message/eventsync /cluster
     GET:/channel/retention GET:/debug/diagnostics/{what}""".split()
 # It is refused in any case.
 MEMBERS_ONLY = """/channel/messageupdates /message/reaction /message/reactions /message/pin /channel/read /channel/reads
+    /channel/thread/summaries
     /message/report /file/upload /file/links /file/list /profile/set /group/info /group/add /group/remove /group/bans
     /group/mutes /group/unban /group/member /group/settings /group/invite /group/disband""".split()
 # It succeeds without anything of that channel.

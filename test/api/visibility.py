@@ -91,6 +91,7 @@ NO_ROW = {
         "/group/join /group/disband /room/join /room/leave /messages/retention /message/event /message/syncack "
         "/message/update /message/revoke /message/reaction /message/pin /channel/read /file/upload /push/register "
         "/push/unregister",
+    "test_thread_channels.py has its readers, because rooms have no thread channels": "/channel/thread/summaries",
     "it carries the routes, and test_socket_requests.py compares its answers with those of HTTP":
         "requests.ready request request.more response response.more",
 }

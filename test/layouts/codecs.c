@@ -81,7 +81,7 @@ ROW(channel_row, struct wk_row_channel,
     M(members_version) M(n_subscribers) M(n_allow) M(n_deny) M(created_ms) M(updated_ms)
     M(erased_to) M(holed_to) M(sized_to) M(sized_bytes) M(keep.set) M(keep.age_s) M(keep.messages)
     M(keep.bytes) M(folded_revision) M(send_bans_lifted) M(send_ban_direct) M(open) M(slow_mode_s)
-    M(hidden_to[0]) M(hidden_to[1]),
+    M(hidden_to[0]) M(hidden_to[1]) M(root_seq) M(has_threads),
     wk_channel_put(txn, SLOT, &group, r), wk_channel_get(store, SLOT, &group, r), )
 ROW(member_row, struct wk_row_member, M(id) M(created_ms) M(updated_ms) M(join_seq),
     wk_member_put(txn, SLOT, &group, WK_LIST_SUBSCRIBER, UID, r),
@@ -117,6 +117,10 @@ LAYOUT(send_command, struct im_send_head,
        M_IS(bits, IM_SEND_LIST | IM_SEND_DEVICE) M(conn) M(uids) M(device_id) M(push),
        im_send_encode(out, r, &(struct wk_record){ .message_id = 1 }),
        im_send_decode(r, in) == WKIM_OK, )
+LAYOUT(send_command_in_thread, struct im_send_head, M(conn) M(root_seq),
+       im_send_encode(out, r, &(struct wk_record){ .channel_type = WKIM_CHANNEL_THREAD,
+                                                   .channel_id = WK_LIT("t1/1/7/YUBi") }),
+       im_send_decode(r, in) == WKIM_OK, .in_thread = true)
 LAYOUT(event_command, struct im_event,
        M_IS(bits, IM_EVENT_SEARCHED | IM_EVENT_OFFSET | IM_EVENT_ACTOR) M(end_reason)
        M(channel_type) M(message_id) M(occurred_ms) M(now_ms) M(old_seq) M(text_offset) M(actor)

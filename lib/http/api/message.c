@@ -9,7 +9,9 @@
 #include "http/route.h"
 #include "http/text.h"
 #include "node/send/stages.h"
+#include "node/service/threads.h"
 #include "proto/id.h"
+#include "proto/thread_id.h"
 
 #include <wkim/message.h>
 
@@ -23,6 +25,9 @@
 #define RED_DOT_ABSENT INT64_MIN
 
 #define ID_NOT_VALID "频道ID不合法！"
+#define THREAD_ID_WRONG                                                                            \
+    "channel_id is no thread's id, t1/<parent's type>/<root's message_id>/<parent's id in "        \
+    "base64url>, nor that of another channel of type 13 that the sender may use"
 /* Calls of one batch under way at the same time. */
 #define BATCH_WINDOW 64u
 
@@ -33,7 +38,7 @@ struct send_header {
 struct send_body {
     struct send_header header;
     wkim_slice client_msg_no, from_uid, sender_uid, channel_id, device_id, topic, payload;
-    wkim_slice login_uid;
+    wkim_slice login_uid, thread_root_message_id;
     wkim_slice tag_key; /* between nodes of version 2; of no use here */
     struct wk_strs subscribers, file_ids;
     int64_t is_stream, no_persist, red_dot, sync_once, wait;
@@ -73,6 +78,7 @@ static const struct wk_field send_fields[] = {
     F(sender_uid, STR),
     WK_FIELD(struct send_body, keep_unread, BOOL),
     F(file_ids, STRS),
+    WK_FIELD_WITH(struct send_body, thread_root_message_id, STR, WK_FIELD_TEXT),
 };
 #undef F
 WK_BODY(message_send, "messageSendReq", send_fields);
@@ -156,6 +162,8 @@ struct send_state {
     int to_channel, wait;
     wkim_slice client_msg_no;    /* as the request has it */
     struct wk_http_sends *sends; /* of its channel; NULL: one that is never paced */
+    wkim_slice thread_id;        /* as the sender names it; empty for other channels */
+    uint8_t channel_type;
 };
 
 /* A caller with "wait":1 gets the whole result, nested and flat, as in version 3. */
@@ -181,6 +189,12 @@ static void message_answer_sent(struct wk_req *r, const wkim_reply *reply,
             wk_jsonbuf_lit(&b, ",\"client_msg_no\":");
             wk_jsonbuf_str(&b, sent->client_msg_no);
         }
+        wk_jsonbuf_char(&b, ',');
+    }
+    if (s->thread_id.n) {
+        wk_jsonbuf_lit(&b, "\"thread_channel_id\":");
+        wk_jsonbuf_str(&b, s->thread_id);
+        wk_jsonbuf_lit_u64(&b, ",\"thread_channel_type\":", WKIM_CHANNEL_THREAD);
         wk_jsonbuf_char(&b, ',');
     }
     wk_jsonbuf_lit(&b, "\"status\":200}");
@@ -223,6 +237,11 @@ static void message_on_sent(struct wk_http_call *c, const wkim_reply *reply)
         return;
     if (code == WKIM_OK) {
         message_answer_sent(c->req, reply, s);
+        return;
+    }
+    if (code == WKIM_EDENIED && s->channel_type == WKIM_CHANNEL_THREAD &&
+        wkim_reply_reason(reply) == WKIM_REASON_CHANNEL_ID && !s->thread_id.n) {
+        wk_answer_invalid(c->req, "channel_id", THREAD_ID_WRONG);
         return;
     }
     const bool as_result = code == WKIM_EDENIED && compat[WK_COMPAT_SEND_RESULT];
@@ -443,6 +462,47 @@ static void message_from_v3(struct send_body *b, const bool *compat)
             b->channel_type != WKIM_CHANNEL_TEMP);
 }
 
+/* Replaces the channel by the thread of thread_root_message_id.  False: it has been answered. */
+static bool message_take_root(struct wk_req *r, struct send_body *b)
+{
+    const uint64_t root_id = wk_thread_root_read(b->thread_root_message_id);
+
+    if (!b->thread_root_message_id.n)
+        return true;
+    struct wk_thread_name *name = wk_req_alloc(r, sizeof(*name));
+    if (!name) {
+        wk_answer_code(r, WKIM_ENOMEM, NULL);
+        return false;
+    }
+    const wkim_slice id = wk_thread_id_write(name, b->channel_type, b->channel_id, root_id);
+    if (!wk_is_thread(WKIM_CHANNEL_THREAD, id)) {
+        wk_answer_invalid(r, "thread_root_message_id",
+                          "thread_root_message_id must be a message id in plain decimals, in a "
+                          "channel of type 1, 2 or 12 whose id has at most 700 bytes");
+        return false;
+    }
+    b->channel_id = id;
+    b->channel_type = WKIM_CHANNEL_THREAD;
+    return true;
+}
+
+/* Notes what the answer says of a thread.  False: the request has been answered. */
+static bool message_thread_ready(struct wk_req *r, const wkim_send *s, struct send_state *state)
+{
+    if (!wk_is_thread(s->channel_type, s->channel_id))
+        return true;
+    struct wk_thread_name *name = wk_req_alloc(r, sizeof(*name));
+    const int rc = name ? wk_thread_check_send(wk_req_node(r), s) : WKIM_ENOMEM;
+
+    if (rc == WKIM_EUNSUPPORTED)
+        wk_coded_refuse_level(r);
+    else if (rc != WKIM_OK)
+        wk_answer_code(r, rc, name ? wkim_last_error()->text : NULL);
+    else
+        state->thread_id = wk_thread_name_for(name, s->channel_type, s->channel_id, s->from_uid);
+    return rc == WKIM_OK;
+}
+
 void wk_api_message_send(struct wk_req *r)
 {
     struct send_body b = no_body;
@@ -466,6 +526,8 @@ void wk_api_message_send(struct wk_req *r)
         wk_answer_error(r, problem);
         return;
     }
+    if (!message_take_root(r, &b))
+        return;
     wkim_send s = message_send_of(r, &b);
 
     if (!has_channel) {
@@ -488,11 +550,14 @@ void wk_api_message_send(struct wk_req *r)
     state->wait = b.wait == 1;
     state->client_msg_no = b.client_msg_no;
     state->sends = message_sends_of(r, &s);
+    state->channel_type = s.channel_type;
     r->state = state;
+    if (!message_thread_ready(r, &s, state))
+        return;
     /* Events on a stream message follow at once: they must find it.  With enforce, the caller asks
      * for the verdict. */
     if (async && b.wait != 1 && b.is_stream != 1 && !s.enforce && !s.n_file_ids &&
-        !message_channel_is_behind(state->sends))
+        s.channel_type != WKIM_CHANNEL_THREAD && !message_channel_is_behind(state->sends))
         message_send_async(r, &s, has_channel);
     else
         (void)message_start(r, &s);

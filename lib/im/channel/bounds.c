@@ -2,6 +2,39 @@
 #include "im/channel/bounds.h"
 #include "base/clock.h"
 #include "im/channel/expiring.h"
+#include "im/parent.h"
+
+static int bounds_get_row(struct wk_store *store, uint32_t slot, const struct wk_channel_key *key,
+                          struct wk_row_channel *out)
+{
+    *out = (struct wk_row_channel){ 0 };
+    const int rc = wk_channel_get(store, slot, key, out);
+
+    return rc == WKIM_ENOTFOUND ? WKIM_OK : rc;
+}
+
+int im_channel_row_as_read(struct wk_store *store, uint32_t slot, const struct wk_channel_key *key,
+                           struct wk_row_channel *out)
+{
+    struct wk_row_channel parent_row;
+    struct wk_thread_id room;
+    uint64_t last = 0;
+    int rc = bounds_get_row(store, slot, key, out);
+
+    if (rc != WKIM_OK || !out->root_seq)
+        return rc;
+    const struct wk_channel_key parent = im_parent_key(key, &room);
+
+    rc = bounds_get_row(store, slot, &parent, &parent_row);
+    if (rc != WKIM_OK || out->root_seq >= parent_row.retained_from)
+        return rc;
+    rc = wk_message_last_seq(store, slot, key, out->last_seq_floor + 1, &last);
+    if (rc == WKIM_OK)
+        out->last_seq_floor = last;
+    out->retained_from = out->last_seq_floor + 1;
+    out->root_seq = 0;
+    return rc == WKIM_ENOTFOUND ? WKIM_OK : rc;
+}
 
 int im_bounds_get(struct im_slot *is, const struct wk_channel_key *key, struct im_bounds *out)
 {
@@ -10,8 +43,8 @@ int im_bounds_get(struct im_slot *is, const struct wk_channel_key *key, struct i
     struct wk_row_channel row = { 0 };
     uint64_t last = 0;
 
-    int rc = wk_channel_get(st, slot, key, &row);
-    if (rc != WKIM_OK && rc != WKIM_ENOTFOUND)
+    int rc = im_channel_row_as_read(st, slot, key, &row);
+    if (rc != WKIM_OK)
         return rc;
     /* Every deletion raises the floor, so there are no tombstones above it. */
     rc = wk_message_last_seq(st, slot, key, row.last_seq_floor + 1, &last);

@@ -30,4 +30,9 @@ static inline bool im_is_quiet(const struct im *im, const struct wk_record *r)
 void im_expiry_key(struct wk_buf *out, uint64_t over_ms, const struct wk_channel_key *key,
                    uint64_t seq);
 int im_expiry_put(struct im_slot *is, struct wk_txn *txn, const struct wk_record *r);
+
+/* As wk_channel_get, with zeros for a channel without a row.  A thread whose root is below the
+ * parent's floor gets the floor that its end will give it.  Any thread. */
+int im_channel_row_as_read(struct wk_store *store, uint32_t slot, const struct wk_channel_key *key,
+                           struct wk_row_channel *out);
 #endif

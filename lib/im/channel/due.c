@@ -1,5 +1,6 @@
 #include "im/channel/due.h"
 #include "im/channel/revision.h"
+#include "im/channel/thread_channels.h"
 #include "store/txn.h"
 
 wkim_slice im_due_key(struct wk_key *k, enum im_due_row kind, uint64_t number,
@@ -96,13 +97,20 @@ void im_due_append(struct im_slot *is, struct wk_txn *txn, struct im_channel *ch
     const uint64_t bytes = own->set & WK_KEEP_BYTES ? own->bytes : node->bytes;
     const bool maybe_empty = ch->last_seq == ch->row.last_seq_floor;
 
-    /* The limits of a command channel are in another row. */
+    /* The limits of a command channel or a thread are in another row. */
     if (maybe_empty || bytes || (messages && seq - ch->row.retained_from >= messages) ||
-        im_key_id(&key).command)
+        ch->row.root_seq || im_key_id(&key).command)
         im_due_mark(is, txn, ch);
 }
 
-void im_due_mark_commands(struct im_slot *is, struct wk_txn *txn, const struct im_channel *ch)
+static int due_mark_thread(struct im_slot *is, struct wk_txn *txn,
+                           const struct wk_channel_key *thread)
+{
+    due_put_mark(is, txn, *thread);
+    return WKIM_OK;
+}
+
+void im_due_mark_dependents(struct im_slot *is, struct wk_txn *txn, const struct im_channel *ch)
 {
     const struct wk_channel_key key = im_channel_key(ch);
     const wkim_channel_id of = im_key_id(&key);
@@ -111,8 +119,10 @@ void im_due_mark_commands(struct im_slot *is, struct wk_txn *txn, const struct i
     if (of.command || !due_has_index(is, txn))
         return;
     wk_channel_id_put_command(&id, &of);
-    if (id.oom)
-        wk_txn_fail(txn, WKIM_ENOMEM);
+    const int rc =
+        id.oom ? WKIM_ENOMEM : im_threads_visit(is, txn, ch, 0, ch->last_seq, due_mark_thread);
+    if (rc != WKIM_OK)
+        wk_txn_fail(txn, rc);
     else
         due_put_mark(is, txn, (struct wk_channel_key){ key.type, wk_buf_slice(&id) });
     wk_buf_fini(&id);

@@ -28,8 +28,8 @@ int im_due_load(struct im_slot *is);
 void im_due_mark(struct im_slot *is, struct wk_txn *txn, struct im_channel *ch);
 /* Marks the channel if its next message, `seq`, can make something due sooner. */
 void im_due_append(struct im_slot *is, struct wk_txn *txn, struct im_channel *ch, uint64_t seq);
-/* Marks the command channel, which has the limits of this one. */
-void im_due_mark_commands(struct im_slot *is, struct wk_txn *txn, const struct im_channel *ch);
+/* Marks the command channel and the threads, which have the limits of this one. */
+void im_due_mark_dependents(struct im_slot *is, struct wk_txn *txn, const struct im_channel *ch);
 
 int im_due_apply(struct im_slot *is, struct wk_txn *txn, const struct im_command *cmd);
 #endif

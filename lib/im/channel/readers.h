@@ -4,6 +4,12 @@
 #define WK_IM_CHANNEL_READERS_H
 #include "im/internal.h"
 
+/* Whether members see only what was sent since they joined.  Any thread */
+static inline bool im_history_is_joined(const struct im *im, const struct wk_row_channel *row)
+{
+    return (row->history ? row->history : im->opt.history) == WK_HISTORY_JOINED;
+}
+
 /* The lists are borrowed. */
 struct im_readers_query {
     struct im_members *members;

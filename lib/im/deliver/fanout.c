@@ -1,6 +1,7 @@
 /* Who gets a message or an event, and the way to them. */
 #include "im/deliver/internal.h"
 #include "im/channel/channel.h"
+#include "im/channel/readers.h"
 #include "im/cutoff.h"
 #include "im/deliver/live.h"
 #include "im/deliver/pace.h"
@@ -23,25 +24,44 @@ static int fanout_drop_if_later(void *arg, wkim_slice uid, const struct wk_row_m
     return rc < 0 ? rc : WKIM_OK;
 }
 
-/* For a list that is made again from its row.  Commands have numbers of their own, which do not
- * tell who had joined. */
+/* For a list that is made again from its row.  Commands and threads have numbers of their own,
+ * which do not tell who had joined. */
 static int fanout_drop_later_members(struct im_slot *is, const struct im_channel *ch,
                                      struct im_parcel *p)
 {
     const struct wk_channel_key key = im_channel_key(ch);
     const uint8_t list = im_source_owns(is->im, key.type) ? WK_LIST_SOURCE : WK_LIST_SUBSCRIBER;
 
-    if (!p->members || p->channel.command)
+    if (!p->members || p->channel.command || p->root_seq)
         return WKIM_OK;
     return wk_member_scan(wk_slot_store(is->slot), wk_slot_id(is->slot), &key, list, WK_LIT(""),
                           fanout_drop_if_later, p);
+}
+
+/* Takes those who joined after a thread's root out of *m, if the history is hidden from them. */
+static int fanout_keep_root_readers(struct im_slot *is, struct im_channel *ch, uint64_t root_seq,
+                                    struct im_members **m)
+{
+    const struct im_readers_query q = {
+        .members = *m,
+        .list = im_source_owns(is->im, ch->type) ? WK_LIST_SOURCE : WK_LIST_SUBSCRIBER,
+        .seq = root_seq,
+    };
+
+    if (!*m || !im_history_is_joined(is->im, &ch->row))
+        return WKIM_OK;
+    *m = NULL;
+    const int rc = im_readers_find(is, ch, &q, m);
+    im_members_unref(q.members);
+    im_channel_weigh(is, ch);
+    return rc;
 }
 
 /* Receivers beside those whom the parcel names, unless it names all of them. */
 static int fanout_find_members(struct im_slot *is, struct im_channel *ch,
                                struct im_members *subscribers, struct im_parcel *p)
 {
-    const uint8_t type = p->record.channel_type;
+    const uint8_t type = p->channel.channel_type;
     struct im_members *m = subscribers;
     int rc = WKIM_OK;
 
@@ -53,6 +73,8 @@ static int fanout_find_members(struct im_slot *is, struct im_channel *ch,
         (void)im_members_ref(m);
     if (rc == WKIM_OK)
         rc = im_receivers_drop_denied(is, ch, &m);
+    if (rc == WKIM_OK && p->root_seq)
+        rc = fanout_keep_root_readers(is, ch, p->root_seq, &m);
     if (m && m->n)
         p->members = m;
     else
@@ -252,7 +274,7 @@ int im_offline_again(struct im *im, uint32_t slot, const struct im_offline_row *
     if (rc == WKIM_OK && im_send_read(&h, &r, &id, wk_blob_slice(blob)) != WKIM_OK)
         rc = WKIM_ECORRUPT;
     if (rc == WKIM_OK)
-        rc = im_channel_get(is, r.channel_type, id.base, &ch);
+        rc = im_channel_get(is, id.channel_type, id.base, &ch);
     if (rc == WKIM_OK) {
         *members = im_fanout(is, ch, NULL, blob, &h, &id, row, true);
         im_channel_trim(is);

@@ -25,6 +25,8 @@ struct im_parcel {
     struct wk_blob *blob;       /* by im_send_encode or im_event_push_encode; slices point here */
     struct wk_record record;    /* of an event only the channel */
     wkim_channel_id channel;    /* of record; whom it names are receivers beside all others */
+    uint64_t root_seq;          /* Not 0: record is in a thread, and `channel` is its parent. */
+    wkim_slice thread;          /* as in im_send_head */
     struct im_members *members; /* counted; NULL: nobody */
     wkim_slice uids;            /* repeated str */
     bool named;                 /* the sender named the receivers: there are no members */

@@ -109,8 +109,8 @@ static bool kept_is_of(struct kept *k, const struct wk_channel_key *key, uint64_
     if ((k->channel && k->channel != sum) ||
         im_send_read(&h, &r, &id, wk_blob_slice(k->blob)) != WKIM_OK)
         return false;
-    k->channel = kept_channel_sum(r.channel_type, id.base);
-    return r.channel_type == key->type && wk_slice_eq(id.base, key->id);
+    k->channel = kept_channel_sum(id.channel_type, id.base);
+    return id.channel_type == key->type && wk_slice_eq(id.base, key->id);
 }
 
 /* The list that comes of a change shares all chunks with this one but those that it touches. */
@@ -212,7 +212,7 @@ static void kept_deliver(struct im_slot *is, const struct kept *k)
         rc = im_send_read(&h, &r, &id, wk_blob_slice(send));
     if (rc == WKIM_OK)
         im_kept_announce(is, k->id, &r);
-    if (rc != WKIM_OK || im_channel_get(is, r.channel_type, id.base, &ch) != WKIM_OK)
+    if (rc != WKIM_OK || im_channel_get(is, id.channel_type, id.base, &ch) != WKIM_OK)
         im_window_missed(is, IM_CUTOFF_ALL);
     else if (!r.revoker.n)
         im_fanout(is, ch, k->members, send, &h, &id,

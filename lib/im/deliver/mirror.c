@@ -33,9 +33,8 @@ static void mirror_empty_all(struct im_mirror_out *out)
 static struct mirror_place *mirror_place_of(struct im_mirror_out *out,
                                             const struct im_mirror_use *u)
 {
-    const struct wk_record *r = &u->parcel->record;
     const wkim_slice id = u->parcel->channel.base; /* commands have the list of their channel */
-    const uint64_t channel_sum = wk_hash64(id.p, id.n, r->channel_type);
+    const uint64_t channel_sum = wk_hash64(id.p, id.n, u->parcel->channel.channel_type);
     struct mirror_place *oldest = out->places;
 
     for (struct mirror_place *p = out->places; p < out->places + IM_MIRROR_LISTS; p++) {

@@ -57,7 +57,7 @@ static void online_empty_subset(struct im_subset *subset)
 const struct im_members *im_online_begin(struct im_online *o, struct im *im, struct wk_shard *s,
                                          const struct im_parcel *p)
 {
-    const struct wk_channel_key channel = { p->record.channel_type, p->channel.base };
+    const struct wk_channel_key channel = { p->channel.channel_type, p->channel.base };
     const enum im_subset_kind kind = p->is_event ? IM_SUBSET_ONLINE_FOR_EVENTS : IM_SUBSET_ONLINE;
     const struct im_shard *sh = &im->shards[s->index];
 

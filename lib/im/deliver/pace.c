@@ -121,12 +121,12 @@ static struct backlog *pace_find_by_call(const struct im_slot *is, const struct 
 
     if (im_send_read(&head, &r, &id, wk_blob_slice(c->in)) != WKIM_OK)
         return NULL;
-    return pace_find(is, (struct wk_channel_key){ r.channel_type, id.base });
+    return pace_find(is, (struct wk_channel_key){ id.channel_type, id.base });
 }
 
 static struct wk_channel_key pace_channel_of(const struct im_parcel *p)
 {
-    return (struct wk_channel_key){ p->record.channel_type, p->channel.base };
+    return (struct wk_channel_key){ p->channel.channel_type, p->channel.base };
 }
 
 static struct backlog *pace_new_backlog(struct im_slot *is, struct wk_channel_key channel)

@@ -1,6 +1,7 @@
 /* A message or an event with those who get it: made once, shared by all who work on it. */
 #include "im/deliver/internal.h"
 #include "im/conversation/cleared.h"
+#include "im/parent.h"
 
 struct im_parcel *im_parcel_new(struct wk_blob *blob)
 {
@@ -60,6 +61,8 @@ void im_parcel_set_head(struct im_parcel *p, const struct im_send_head *h)
     p->api = h->bits & IM_SEND_API;
     p->notifies = h->push;
     p->uids = h->uids;
+    p->root_seq = h->root_seq;
+    p->thread = h->thread;
     p->skip_conn = h->conn;
     p->skip_device = h->device_id;
 }
@@ -89,8 +92,12 @@ int im_parcel_from_bytes(struct im_parcel **out, wkim_slice bytes, bool is_event
 }
 
 /* What `uid` sees as the channel. */
-static wkim_slice parcel_seen_channel(const wkim_channel_id *id, wkim_slice uid)
+static wkim_slice parcel_seen_channel(const struct im_parcel *p, wkim_slice uid)
 {
+    const wkim_channel_id *id = &p->channel;
+
+    if (p->root_seq)
+        return id->n_uids ? im_send_thread_name(p->thread, uid) : p->record.channel_id;
     if (id->channel_type == WKIM_CHANNEL_TEMP)
         return id->stored; /* temp command channels keep their name */
     if (id->channel_type == WKIM_CHANNEL_AGENT && id->n_uids)
@@ -113,7 +120,7 @@ struct im_push im_parcel_push(const struct im_parcel *p, wkim_slice uid)
     return (struct im_push){ .blob = p->blob,
                              .record = r,
                              .from_uid = system ? wk_slice(NULL, 0) : r->from_uid,
-                             .channel_id = parcel_seen_channel(&p->channel, uid),
+                             .channel_id = parcel_seen_channel(p, uid),
                              .flags = flags,
                              .live = p->is_live };
 }

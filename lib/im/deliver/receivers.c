@@ -1,6 +1,7 @@
 /* Who gets the messages of a channel: its subscribers, or members that the data source names. */
 #include "im/deliver/internal.h"
 #include "im/channel/channel.h"
+#include "im/parent.h"
 
 #define LOG_PAUSE_MS 10000
 
@@ -147,8 +148,10 @@ int im_receivers_drop_customer(struct im_slot *is, struct im_channel *ch,
     return rc;
 }
 
-int im_receivers(struct im_slot *is, const struct wk_channel_key *key, struct im_members **out)
+int im_receivers(struct im_slot *is, const struct wk_channel_key *of, struct im_members **out)
 {
+    struct wk_thread_id room;
+    const struct wk_channel_key parent = im_parent_key(of, &room), *key = &parent;
     const wkim_channel_id id = im_key_id(key);
     struct im_members *m = NULL;
     struct im_channel *ch;

@@ -329,17 +329,17 @@ static void walk_all(struct wk_shard *s, struct im_walk *w)
 
 static struct walk_queue *walk_queue_of(struct im_shard *sh, const struct im_parcel *p, bool make)
 {
-    const struct wk_record *r = &p->record;
-    /* Viewers have one cursor, so commands share the queue of their channel. */
-    const size_t n = (p->is_live ? p->channel.base.n : r->channel_id.n) + 1;
+    /* Viewers have one cursor, so commands share the queue of their channel.  A thread shares that
+     * of its parent, which has its events. */
+    const size_t n = (p->is_live ? p->channel.base.n : p->channel.stored.n) + 1;
     struct walk_queue *q;
     uint8_t room[512], *key = n <= sizeof(room) ? room : wk_malloc(n);
 
     if (!key)
         return NULL;
-    key[0] = r->channel_type;
+    key[0] = p->channel.channel_type;
     if (n > 1)
-        memcpy(key + 1, r->channel_id.p, n - 1);
+        memcpy(key + 1, p->channel.stored.p, n - 1);
     struct wk_map_entry *e = wk_map_get(&sh->walks, wk_slice(key, n));
     q = e ? WK_CONTAINER(e, struct walk_queue, entry) : NULL;
     if (!q && make && (q = wk_calloc(1, sizeof(*q) + n))) {

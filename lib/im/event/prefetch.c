@@ -3,6 +3,7 @@
 #include "im/channel/load.h"
 #include "im/channel/msgno.h"
 #include "im/message/message.h"
+#include "im/parent.h"
 
 static void prefetch_stream(struct im_slot *is, const struct wk_channel_key *key, wkim_slice name)
 {
@@ -20,11 +21,15 @@ void im_event_prefetch(struct im_slot *is, wkim_slice in)
     if (im_event_decode(&e, in) != WKIM_OK)
         return;
     const struct im_event_target t = im_event_target_of(&e);
-    const wkim_channel_id id = im_key_id(&t.key);
+    struct wk_thread_id room;
+    const struct wk_channel_key chat = im_parent_key(&t.key, &room);
+    const wkim_channel_id id = im_key_id(&chat);
     if (!wk_channel_id_fits(&id))
         return;
-    (void)im_channel_want(is, &(struct wk_channel_key){ t.key.type, id.base },
-                          im_receiver_parts(is->im, t.key.type));
+    (void)im_channel_want(is, &(struct wk_channel_key){ chat.type, id.base },
+                          im_receiver_parts(is->im, chat.type));
+    if (chat.type != t.key.type)
+        (void)im_channel_want(is, &t.key, 0);
     if (im_cache_running(is, &t))
         return;
     prefetch_stream(is, &t.key, t.client_msg_no);

@@ -3,6 +3,7 @@
  * stream in memory first, and nobody is told of it before it is in the log. */
 #include "im/event/internal.h"
 #include "im/message/tell.h"
+#include "im/parent.h"
 
 #define LANES_MAX 1000 /* of one message */
 
@@ -30,16 +31,21 @@ static void put_push_to(struct im_slot *is, struct im_stream *st, const struct i
 static void put_push(struct im_slot *is, struct im_stream *st, const struct im_event *e,
                      const struct im_lane *l, wkim_slice only)
 {
-    const wkim_channel_id id = im_key_id(&(struct wk_channel_key){ e->channel_type, e->stored_id });
+    const struct wk_channel_key key = { e->channel_type, e->stored_id };
+    struct wk_thread_name name;
+    struct wk_thread_id room;
+    const struct wk_channel_key chat = im_parent_key(&key, &room);
+    const wkim_channel_id id = im_key_id(&chat);
+    const bool names_peer = is->im->opt.event_names_peer || chat.type != key.type;
 
-    if (!is->im->opt.event_names_peer || e->channel_type != WKIM_CHANNEL_PERSON || id.n_uids != 2 ||
+    if (!names_peer || chat.type != WKIM_CHANNEL_PERSON || id.n_uids != 2 ||
         wk_slice_eq(id.uids[0], id.uids[1])) {
         put_push_to(is, st, e, l, only);
         return;
     }
     for (int i = 0; i < 2; i++) {
         struct im_event seen = *e;
-        seen.channel_id = id.uids[!i];
+        seen.channel_id = im_name_in_pair(&key, id.uids[i], &name);
         if (!only.n || wk_slice_eq(only, id.uids[i]))
             put_push_to(is, st, &seen, l, id.uids[i]);
     }

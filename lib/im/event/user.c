@@ -2,6 +2,7 @@
 #include "im/event/internal.h"
 #include "im/channel/channel.h"
 #include "im/channel/roles.h"
+#include "im/parent.h"
 #include "proto/event_payload.h"
 
 #define LANES_MAX 32
@@ -87,11 +88,14 @@ struct im_content im_event_content(const struct im_stream *st, const struct im_e
 /* Whether the actor may stop what somebody else writes in this channel.  1, 0, or an error. */
 static int user_may_stop(struct im_slot *is, const struct im_event *e)
 {
+    struct wk_thread_id room;
+    const struct wk_channel_key chat =
+        im_parent_key(&(struct wk_channel_key){ e->channel_type, e->stored_id }, &room);
     struct im_channel *ch;
 
-    if (e->channel_type == WKIM_CHANNEL_PERSON)
+    if (chat.type == WKIM_CHANNEL_PERSON)
         return 1;
-    const int rc = im_channel_get(is, e->channel_type, e->stored_id, &ch);
+    const int rc = im_channel_get(is, chat.type, chat.id, &ch);
     if (rc != WKIM_OK)
         return rc;
     return im_roles_apply(ch->type, &ch->row) && im_entry_of(ch, e->actor).role >= WKIM_ROLE_ADMIN;

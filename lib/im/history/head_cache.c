@@ -66,11 +66,17 @@ static int head_cache_enter(struct visit *v, struct im_slot *is, const struct wk
     return rc;
 }
 
+/* The bounds of a thread also depend on its parent, whose changes its entry would miss. */
+static bool head_cache_serves(const struct wk_channel_key *key)
+{
+    return wk_small_read_is_on() && key->type != WKIM_CHANNEL_THREAD;
+}
+
 int im_head_bounds(struct im_slot *is, const struct wk_channel_key *key, struct im_bounds *out)
 {
     struct visit v;
 
-    if (!wk_small_read_is_on() || head_cache_enter(&v, is, key) != WKIM_OK)
+    if (!head_cache_serves(key) || head_cache_enter(&v, is, key) != WKIM_OK)
         return im_bounds_get(is, key, out);
     *out = v.head->bounds;
     im_cache_leave(v.cache, v.entry);
@@ -81,7 +87,7 @@ bool im_head_page_repeats(struct im_slot *is, const struct wk_channel_key *key)
 {
     struct visit v;
 
-    if (!wk_small_read_is_on() || head_cache_enter(&v, is, key) != WKIM_OK)
+    if (!head_cache_serves(key) || head_cache_enter(&v, is, key) != WKIM_OK)
         return false;
     const bool repeats = v.head->paged;
     v.head->paged = true;

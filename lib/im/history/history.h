@@ -25,6 +25,8 @@ void im_keep_lead(struct im_slot *is);
 void im_keep_close(struct im_slot *is);
 void im_keep_wake(struct im_slot *is); /* rows wait to be erased */
 bool im_trim_applied(struct im_slot *is, const struct im_command *cmd);
+bool im_removal_applied(struct im_slot *is, const struct im_command *cmd);
+bool im_drop_applied(struct im_slot *is, const struct im_command *cmd);
 /* retention.c */
 #define IM_ERASE_MAX 10000u /* numbers of one piece */
 /* Raises the floor; the rows below leave the store later. */
@@ -35,7 +37,7 @@ enum wk_call_result im_retention_handle(struct im_slot *is, struct wk_call *c);
 int im_trim_apply(struct im_slot *is, struct wk_txn *txn, const struct im_command *cmd);
 int im_erase_apply(struct im_slot *is, struct wk_txn *txn, const struct im_command *cmd);
 int im_drop_apply(struct im_slot *is, struct wk_txn *txn, const struct im_command *cmd);
-bool im_drop_applied(struct im_slot *is, const struct im_command *cmd);
+bool im_drop_purge_events(struct im_slot *is, const struct im_command *cmd); /* as an applied() */
 int im_over_apply(struct im_slot *is, struct wk_txn *txn, const struct im_command *cmd);
 int im_events_purge_apply(struct im_slot *is, struct wk_txn *txn, const struct im_command *cmd);
 int im_limits_set_apply(struct im_slot *is, struct wk_txn *txn, const struct im_command *cmd);

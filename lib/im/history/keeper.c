@@ -424,6 +424,21 @@ bool im_trim_applied(struct im_slot *is, const struct im_command *cmd)
     return true;
 }
 
+bool im_removal_applied(struct im_slot *is, const struct im_command *cmd)
+{
+    (void)cmd;
+    if (is->keep.thread_ended)
+        im_keep_wake(is);
+    is->keep.thread_ended = false;
+    return true;
+}
+
+bool im_drop_applied(struct im_slot *is, const struct im_command *cmd)
+{
+    (void)im_removal_applied(is, cmd);
+    return im_drop_purge_events(is, cmd);
+}
+
 void im_keep_lead(struct im_slot *is)
 {
     struct im *im = is->im;

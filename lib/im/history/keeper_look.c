@@ -8,10 +8,12 @@
 #include "im/channel/revision.h"
 #include "im/message/tombstone.h"
 #include "im/event/event.h"
+#include "im/parent.h"
 #include "im/skipped.h"
 
 #define CHANNELS_ERASED 128     /* in one look */
 #define STREAMS_MAX 64          /* messages with events in one piece: each costs the shard reads */
+#define ROOTS_MAX 256           /* in one piece of a channel with threads, which end with it */
 #define READ_ROWS 65536         /* of one channel in one look */
 #define READ_BYTES (16u << 20)
 #define OVER_MAX 256            /* messages whose time is over in one look */
@@ -168,6 +170,8 @@ static void look_erase_channel(struct im_look *l, const struct wk_channel_key *k
     }
     uint64_t from = row.erased_to + 1, all = row.retained_from - from;
     p.to = all > *left ? from + *left - 1 : row.retained_from - 1;
+    if (row.has_threads && p.to - from >= ROOTS_MAX)
+        p.to = from + ROOTS_MAX - 1;
     const struct im_skip *skip = im_skips_from(&skips, from);
     const bool skipped = skip && skip->first <= from;
     if (skipped) /* a piece of its own, however long */
@@ -436,15 +440,18 @@ static void look_emit_trim(struct im_look *l, const struct history *h)
     wk_buf_fini(&b);
 }
 
-/* Commands obey the limits of the channel they belong to. */
+/* Commands and threads obey the limits of the channel they belong to. */
 static int look_limits_of(const struct im_look *l, struct history *h)
 {
     const wkim_channel_id id = im_key_id(h->key);
-    const struct wk_channel_key base = { h->key->type, id.base };
+    struct wk_channel_key base = { h->key->type, id.base };
     struct wk_row_channel row = h->row;
+    struct wk_thread_id room;
     int rc = WKIM_OK;
 
-    if (id.command)
+    if (row.root_seq)
+        base = im_parent_key(h->key, &room);
+    if (id.command || row.root_seq)
         rc = look_channel_get(l, &base, &row);
     if (l->old_limits_sleep && im_limits_may_sleep(&row.keep))
         row.keep.set = 0;

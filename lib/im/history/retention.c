@@ -13,6 +13,7 @@
 #include "im/channel/bounds.h"
 #include "im/channel/channel.h"
 #include "im/channel/due.h"
+#include "im/channel/thread_channels.h"
 #include "im/files/file_links.h"
 #include "im/channel/gaps.h"
 #include "im/channel/limits.h"
@@ -69,6 +70,20 @@ void im_history_trim(struct im_slot *is, struct wk_txn *txn, struct im_channel *
     if (rc != WKIM_OK)
         wk_txn_fail(txn, rc);
     im_channel_save(is, txn, ch);
+}
+
+/* A thread ends with its root. */
+static int retention_end_thread(struct im_slot *is, struct wk_txn *txn,
+                                const struct wk_channel_key *key)
+{
+    struct im_channel *thread;
+    const int rc = im_channel_get(is, key->type, key->id, &thread);
+
+    if (rc != WKIM_OK)
+        return rc;
+    im_history_trim(is, txn, thread, UINT64_MAX);
+    is->keep.thread_ended = true;
+    return im_thread_unlink(is, txn, thread);
 }
 
 /* Where adding up sizes goes on. */
@@ -182,6 +197,8 @@ int im_erase_apply(struct im_slot *is, struct wk_txn *txn, const struct im_comma
     if (rc == WKIM_OK)
         rc = im_files_forget(is, txn, &key, from, rows_to);
     if (rc == WKIM_OK)
+        rc = im_threads_visit(is, txn, ch, from, rows_to, retention_end_thread);
+    if (rc == WKIM_OK)
         rc = im_events_purge_messages(is, txn, &key, from, rows_to);
     return rc == WKIM_OK ? retention_purge_events(is, txn, &key, &c) : rc;
 }
@@ -213,6 +230,8 @@ static int retention_drop(struct im_slot *is, struct wk_txn *txn, struct im_chan
         rc = im_replies_forget(is, txn, &key, seq, seq);
     if (rc == WKIM_OK)
         rc = im_files_forget(is, txn, &key, seq, seq);
+    if (rc == WKIM_OK)
+        rc = im_threads_visit(is, txn, ch, seq, seq, retention_end_thread);
     if (rc == WKIM_OK)
         rc = im_revision_note(is, txn, &key, seq, kind);
     if (rc == WKIM_OK)
@@ -305,7 +324,7 @@ int im_limits_set_apply(struct im_slot *is, struct wk_txn *txn, const struct im_
 
     im_limits_note(is, &ch->row.keep, &keep);
     ch->row.keep = keep;
-    im_due_mark_commands(is, txn, ch);
+    im_due_mark_dependents(is, txn, ch);
     im_channel_save(is, txn, ch);
     return WKIM_OK;
 }
@@ -333,6 +352,7 @@ static void retention_limits_read(struct im_slot *is, struct wk_call *c)
     struct wk_cursor cur = wk_cursor(wk_blob_slice(c->in));
     struct wk_row_channel row = { 0 };
     struct wk_channel_key key;
+    struct wk_thread_id room;
     struct im_bounds b;
 
     im_channel_key_decode(&cur, &key);
@@ -343,6 +363,13 @@ static void retention_limits_read(struct im_slot *is, struct wk_call *c)
         c->code = WKIM_OK;
     if (c->code != WKIM_OK)
         return;
+    if (row.root_seq) {
+        const struct wk_channel_key parent = im_parent_key(&key, &room);
+        struct wk_row_channel limits;
+
+        c->code = im_channel_row_as_read(wk_slot_store(is->slot), c->slot, &parent, &limits);
+        row.keep = limits.keep;
+    }
     const struct im_retention general = im_deletion_of(&is->im->opt).retention;
     const struct wk_keep *own = &row.keep, used = im_limits_of(&general.keep, own);
     im_row_a(&c->out, WK_LIT("own"), retention_own_limit(own, WK_KEEP_AGE, own->age_s),
@@ -456,7 +483,7 @@ enum wk_call_result im_delete_handle(struct im_slot *is, struct wk_call *c)
 }
 
 /* The messages are gone, so no event can start any more: those that came until now go, too. */
-bool im_drop_applied(struct im_slot *is, const struct im_command *cmd)
+bool im_drop_purge_events(struct im_slot *is, const struct im_command *cmd)
 {
     struct wk_call *c = cmd->call;
     struct wk_cursor cur = wk_cursor(wk_blob_slice(c->in));

@@ -14,6 +14,7 @@
 #include "im/channel/mutes.h"
 #include "im/channel/sleepers.h"
 #include "im/channel/summary.h"
+#include "im/channel/thread_channels.h"
 #include "im/command/command.h"
 #include "im/conversation/conversation.h"
 #include "im/conversation/state.h"
@@ -331,7 +332,7 @@ static int import_state(struct import *i)
     if (keep.set) {
         im_limits_note(i->is, &ch->row.keep, &keep);
         ch->row.keep = keep;
-        im_due_mark_commands(i->is, i->txn, ch);
+        im_due_mark_dependents(i->is, i->txn, ch);
     }
     /* With subscribers of its own the list is another one than its command channel has seen. */
     ch->row.members_version = version + (ch->row.n_subscribers != subscribers);
@@ -457,6 +458,17 @@ static int import_file(struct import *i)
     return im_file_add_apply(i->is, i->txn, &cmd);
 }
 
+static int import_thread(struct import *i)
+{
+    struct im_channel *ch;
+    int rc = import_channel_of(i, &ch);
+    const uint64_t root_seq = wk_cursor_u64(&i->row);
+
+    if (rc == WKIM_OK)
+        rc = i->row.bad ? WKIM_EPROTO : im_thread_link(i->is, i->txn, ch, root_seq);
+    return rc == WKIM_ENOTFOUND ? WKIM_OK : rc;
+}
+
 static int import_epoch(struct import *i)
 {
     const uint64_t epoch = wk_cursor_u64(&i->row);
@@ -509,6 +521,7 @@ int im_import_apply(struct im_slot *is, struct wk_txn *txn, const struct im_comm
         [IM_IMPORT_IF_UNCHANGED] = import_if_unchanged,
         [IM_IMPORT_FILE] = import_file,
         [IM_IMPORT_EPOCH] = import_epoch,
+        [IM_IMPORT_THREAD] = import_thread,
     };
     struct im_push_store registry = { .is = is, .txn = txn };
     struct wk_cursor c = wk_cursor(cmd->in);

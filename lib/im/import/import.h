@@ -41,6 +41,7 @@ enum im_import {
     IM_IMPORT_IF_UNCHANGED = 61, /* key, its updated_ms, u8 CHANNEL or MEMBER_ID, that row; needs
                                   * feature level 7 */
     IM_IMPORT_FILE = 70,        /* im_file_add; after its message */
+    IM_IMPORT_THREAD = 82,      /* key, the number of its root; needs feature level 10 */
     IM_IMPORT_EPOCH = 23        /* the new content epoch; needs feature level 4 */
 };
 /* Where a message goes that a repair had set aside.  Part of the log, too. */

@@ -67,6 +67,7 @@ static int machine_state_init(struct im_slot *is, struct im *im, struct wk_slot 
     wk_map_init(&is->channels, seed);
     wk_map_init(&is->loads, seed);
     wk_map_init(&is->live, seed);
+    wk_map_init(&is->root_searches, seed);
     wk_map_init(&is->users, seed + 1);
     wk_map_init(&is->logins, seed + 2);
     wk_map_init(&is->round, seed + 4);
@@ -103,6 +104,7 @@ static void machine_state_fini(struct im_slot *is)
     wk_map_fini(&is->loads);
     im_live_unlead(is);
     wk_map_fini(&is->live);
+    wk_map_fini(&is->root_searches);
     wk_map_fini(&is->users);
     wk_map_fini(&is->logins);
     im_push_news_forget(is);

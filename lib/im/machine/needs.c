@@ -13,6 +13,7 @@
 #include "im/history_requests.h"
 #include "im/message/message.h"
 #include "im/owner/owner.h"
+#include "im/parent.h"
 #include "im/people/people.h"
 #include "im/profile.h"
 #include "im/user/user.h"
@@ -60,7 +61,12 @@ static void need_room(struct need *n)
 
 static void need_receivers(struct need *n)
 {
-    (void)im_channel_want(n->is, &n->key, im_receiver_parts(n->is->im, n->key.type));
+    struct wk_thread_id room;
+    const struct wk_channel_key key = im_parent_key(&n->key, &room);
+
+    (void)im_channel_want(n->is, &key, im_receiver_parts(n->is->im, key.type));
+    if (key.type != n->key.type)
+        need_channel(n);
 }
 
 static void need_streams(struct need *n)
@@ -293,8 +299,10 @@ uint64_t im_call_subject(uint16_t op, wkim_slice in)
         return WK_SUBJECT_NONE;
     if (subject == OWN_KIND)
         return WK_SUBJECT_FIRST + op;
-    const wkim_slice id = im_key_id(&n.key).base;
-    return wk_hash64(id.p, id.n, n.key.type) | WK_SUBJECT_FIRST;
+    struct wk_thread_id room;
+    const struct wk_channel_key key = im_parent_key(&n.key, &room);
+    const wkim_slice id = im_key_id(&key).base;
+    return wk_hash64(id.p, id.n, key.type) | WK_SUBJECT_FIRST;
 }
 
 static struct need need_of(struct im_slot *is, wkim_slice in)

@@ -370,6 +370,7 @@ static void form_read(enum im_table table, wkim_slice key, struct wk_cursor *c)
     case IM_TABLE_MENTIONS: form_index_by_message(c, key, im_mentions.key_bytes); break;
     case IM_TABLE_REPLY: form_index_by_message(c, key, im_replies.key_bytes); break;
     case IM_TABLE_THREAD: (void)im_reply_expiry_next(&(struct im_reply_expiry){ 0 }, c); break;
+    case IM_TABLE_THREAD_CHANNEL: form_skip(c, U64); break;
     case IM_TABLE_CONV_INDEX: form_conversation_index(c, key); break;
     case IM_TABLE_SLEEPERS: form_sleepers(c); break;
     case IM_TABLE_DUE: form_due(c, key); break;

@@ -133,7 +133,7 @@ enum im_refusal im_budget_pay(struct im_slot *is, const struct wk_quota *q, stru
                               const struct im_members *told, const struct wk_record *r)
 {
     const struct wk_shard *s = wk_slot_shard(is->slot);
-    const uint64_t n = r->channel_type == WKIM_CHANNEL_PERSON ? 0 : im_fanout_size(ch, told);
+    const uint64_t n = ch->type == WKIM_CHANNEL_PERSON ? 0 : im_fanout_size(ch, told);
     struct wk_bucket *all = &is->im->shards[s->index].copies[q->cls], *own = &ch->copies;
 
     if (!n)

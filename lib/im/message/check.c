@@ -1,5 +1,6 @@
 #include "im/message/check.h"
 #include "im/actor.h"
+#include "im/channel/thread_channels.h"
 #include "im/client.h"
 #include "im/message/internal.h"
 
@@ -8,6 +9,12 @@
 
 /* The questions to other slots.  They come first, so that the verdict is fresh when it is used. */
 enum step { STEP_DELETED, STEP_USER, STEP_PEER, STEPS };
+
+/* A thread is judged as its parent, and then by its root. */
+struct im_asked_thread {
+    struct wk_channel_key key;
+    struct wk_thread_id id;
+};
 
 struct checking {
     struct im_check check;
@@ -22,6 +29,16 @@ struct checking {
     struct im_source_ask asks[];
 };
 
+static void check_free(struct checking *x, size_t n_keys)
+{
+    for (size_t i = 0; i < n_keys; i++) {
+        im_known_fini(&x->asks[i].known);
+        wk_free(x->asks[i].thread);
+    }
+    wk_free(x->verdicts);
+    wk_free(x);
+}
+
 static void check_end(struct im_slot *is, struct wk_call *c)
 {
     struct checking *x = c->mark;
@@ -30,10 +47,18 @@ static void check_end(struct im_slot *is, struct wk_call *c)
         x->check.then(is, c, x->verdicts, x->check.n_keys);
     else
         wk_call_finish(c);
-    for (size_t i = 0; i < x->check.n_keys; i++)
-        im_known_fini(&x->asks[i].known);
-    wk_free(x->verdicts);
-    wk_free(x);
+    check_free(x, x->check.n_keys);
+}
+
+/* Turns the verdict on a parent into that on its thread. */
+static int check_judge_thread(struct im_slot *is, const struct wk_channel_key *thread,
+                              struct im_verdict *v)
+{
+    const int visible = im_thread_is_visible(is, thread, v->first_seq);
+
+    v->first_seq = v->pinned_from = visible > 0 ? 1 : INT64_MAX;
+    v->erased_to = 0;
+    return visible < 0 ? visible : WKIM_OK;
 }
 
 static int check_judge(const struct checking *x, const struct im_source_ask *ask,
@@ -69,7 +94,7 @@ static int check_judge(const struct checking *x, const struct im_source_ask *ask
     v->from_source = ask->known.lists[WK_LIST_SUBSCRIBER];
     v->open = row.open;
     v->members = v->from_source ? v->from_source->n : row.n_subscribers;
-    return rc;
+    return rc == WKIM_OK && ask->thread ? check_judge_thread(x->is, &ask->thread->key, v) : rc;
 }
 
 int im_check_stored(struct im_slot *is, const struct wk_channel_key *key, wkim_slice uid,
@@ -77,7 +102,9 @@ int im_check_stored(struct im_slot *is, const struct wk_channel_key *key, wkim_s
 {
     const struct checking x = { .check = { .uid = uid, .action = WKIM_ACTION_READ }, .is = is };
     struct im_verdict v = { .first_seq = 0 };
-    const int rc = check_judge(&x, &(struct im_source_ask){ .key = *key }, &v);
+    const int rc = im_is_thread(key)
+                       ? WKIM_EDENIED
+                       : check_judge(&x, &(struct im_source_ask){ .key = *key }, &v);
 
     *first_seq = v.first_seq;
     return rc;
@@ -93,7 +120,7 @@ int im_check_cached(struct im_slot *is, const struct wk_channel_key *key, wkim_s
                                   im_quota_of(is->im, uid)->cls };
     const size_t n = o->source.info && !im_open_type(key->type) ? 3 : 2;
     struct im_known known = { .members = true };
-    int rc = id.command ? WKIM_EDENIED : WKIM_OK;
+    int rc = id.command || im_is_thread(key) ? WKIM_EDENIED : WKIM_OK;
 
     for (const int *q = questions; rc == WKIM_OK && q < questions + n; q++) {
         struct im_source_known got = { 0 };
@@ -235,23 +262,39 @@ static void check_slot_answered(struct wk_call *c)
         check_end(x->is, x->call);
 }
 
+/* Returns false without memory. */
+static bool check_turn_to_parent(struct im_source_ask *ask)
+{
+    if (!im_is_thread(&ask->key))
+        return true;
+    ask->thread = wk_malloc(sizeof(*ask->thread));
+    if (!ask->thread)
+        return false;
+    ask->thread->key = ask->key;
+    ask->key = im_parent_key(&ask->thread->key, &ask->thread->id);
+    return true;
+}
+
 enum wk_call_result im_check_start(struct im_slot *is, struct wk_call *c,
                                    const struct im_check *check)
 {
     struct checking *x = wk_calloc(1, sizeof(*x) + check->n_keys * sizeof(x->asks[0]));
     struct im_verdict *verdicts = wk_calloc(check->n_keys, sizeof(*verdicts));
     struct wk_cursor keys = wk_cursor(check->keys);
+    bool has_memory = x && verdicts;
 
-    for (size_t i = 0; x && i < check->n_keys; i++) {
+    for (size_t i = 0; has_memory && i < check->n_keys; i++) {
         struct im_source_ask *ask = &x->asks[i];
         wk_call_init(&ask->call, IM_ACCESS, NULL, check_source_answered);
         ask->call.mark = x;
         ask->uid = check->uid;
         ask->action = check->action;
         im_channel_key_decode(&keys, &ask->key);
+        has_memory = check_turn_to_parent(ask);
     }
-    if (!x || !verdicts || keys.bad) {
-        wk_free(x);
+    if (!has_memory || keys.bad) {
+        if (x)
+            check_free(x, check->n_keys);
         wk_free(verdicts);
         c->code = keys.bad ? WKIM_EPROTO : WKIM_ENOMEM;
         return WK_CALL_DONE;

@@ -46,6 +46,7 @@ enum wk_call_result im_check_start(struct im_slot *is, struct wk_call *c,
                                    const struct im_check *check);
 
 /* Whether uid may read a channel that no data source owns: WKIM_OK, WKIM_EDENIED or an error.
+ * It denies a thread, because callers keep the answer until the channel itself changes.
  * Reader thread. */
 int im_check_stored(struct im_slot *is, const struct wk_channel_key *key, wkim_slice uid,
                     uint64_t *first_seq);

@@ -3,6 +3,7 @@
 #define WK_IM_MESSAGE_INTERNAL_H
 #include <wkim/access.h>
 #include "im/deliver/deliver.h"
+#include "im/channel/readers.h"
 #include "im/message/check.h"
 #include "im/message/message.h"
 #include "im/refusal.h"
@@ -26,7 +27,6 @@ int im_code_of_reason(int reason); /* WKIM_OK, WKIM_EDENIED or WKIM_EBUSY */
 int im_may_from(const struct im_actor *a, enum wkim_action action, uint64_t *first_seq);
 /* The parts of that which hold for all readers alike.  They ignore a->uid. */
 bool im_may_anybody_read(const struct im_actor *a);
-bool im_history_is_joined(const struct im *im, const struct wk_row_channel *row);
 bool im_known_joins(const struct im_actor *a); /* the data source's members get join positions */
 bool im_is_hidden_from_visitors(struct im_slot *is, const struct im_channel *ch, uint64_t seq);
 /* The last message from before the erasure of a uid that the channel's id names; 0: none. */
@@ -47,6 +47,11 @@ enum wk_call_result im_send_peer_admit(struct im_slot *is, struct wk_call *c,
                                        const struct im_known *known);
 enum wk_call_result im_send_admit(struct im_slot *is, struct wk_call *c,
                                   const struct im_known *known);
+
+/* root_search.c: takes a SEND to a thread whose root_seq is 0, and gives it to then() with that
+ * number set. */
+typedef enum wk_call_result (*im_send_then)(struct im_slot *is, struct wk_call *c);
+enum wk_call_result im_root_search(struct im_slot *is, struct wk_call *c, im_send_then then);
 
 /* budget.c */
 /* A short SEND may need long reads: cold channels, lists, messages of the same fingerprint. */
@@ -124,6 +129,7 @@ struct im_source_ask {
     enum wkim_action action;
     uint8_t only_list;     /* not 0: this list is wanted, whatever the action */
     struct im_known known; /* the answer: im_known_fini */
+    struct im_asked_thread *thread; /* check.c: not NULL if `key` is the parent of a thread */
 };
 void im_source_ask(struct im_slot *is, struct im_source_ask *ask);
 #endif

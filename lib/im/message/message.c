@@ -11,6 +11,7 @@
 #include "im/channel/revision.h"
 #include "im/channel/sleepers.h"
 #include "im/channel/summary.h"
+#include "im/channel/thread_channels.h"
 #include "im/command/command.h"
 #include "im/deliver/pace.h"
 #include "im/stream_requests.h"
@@ -24,6 +25,7 @@
 #include "store/txn.h"
 
 #define IM_SEND_ANSWERED 0x80 /* stage of a call whose message is not stored (again) */
+#define IM_SEND_ROOTLESS 0x81 /* likewise, because its thread has ended */
 #define REMIND_RENEWAL_MESSAGES 128
 /* The search for a repeat ends behind so many bytes of other messages with its client_msg_no.  What
  * is not found is stored, so a long message is read in vain a few times at most. */
@@ -343,24 +345,32 @@ static void message_count_api(struct im_slot *is, const struct im_send_head *h,
     wk_count(&is->count->api_in_bytes, r->payload.n);
 }
 
-/* 0: none is known.  ch: of the id without the command suffix. */
+/* 0: none is known.  ch: of the id without the command suffix, or the parent of a thread. */
 static uint64_t message_least_seq(struct im_slot *is, struct im_channel *ch,
                                   const wkim_channel_id *id, const struct wk_record *r)
 {
+    const bool is_other = id->command || r->channel_type != ch->type;
+
     if (r->flags & WKIM_FLAG_NO_PERSIST ||
-        (id->command && im_channel_get(is, r->channel_type, r->channel_id, &ch) != WKIM_OK))
+        (is_other && im_channel_get(is, r->channel_type, r->channel_id, &ch) != WKIM_OK))
         return 0;
     return ch->last_seq + 1;
 }
 
 static enum im_refusal message_permit(struct im_slot *is, struct im_channel *ch,
                                       const wkim_channel_id *id, const struct wk_record *r,
-                                      bool api, const struct im_known *known)
+                                      const struct im_send_head *h, const struct im_known *known)
 {
-    const bool trusted = api || im_is_system(is->im, wk_slot_shard(is->slot)->index, r->from_uid);
+    const bool trusted =
+        h->bits & IM_SEND_API || im_is_system(is->im, wk_slot_shard(is->slot)->index, r->from_uid);
 
-    return im_may(&(struct im_actor){ is, ch, id, &ch->row, known, r->from_uid, trusted },
-                  WKIM_ACTION_SEND);
+    /* Of type 13, an id that is no thread's and that no channel has yet is a slip. */
+    if (ch->type == WKIM_CHANNEL_THREAD && !ch->row_stored && !ch->last_seq &&
+        !(known && known->members))
+        return IM_REFUSED_THREAD_ID;
+    const enum im_refusal why = im_may(
+        &(struct im_actor){ is, ch, id, &ch->row, known, r->from_uid, trusted }, WKIM_ACTION_SEND);
+    return why == IM_PERMITTED && h->root_seq == IM_ROOT_NONE ? IM_REFUSED_THREAD_ROOT : why;
 }
 
 /* Whether a permitted SEND waits for its charge or for conversation rows.  Both may refuse it. */
@@ -496,10 +506,10 @@ enum wk_call_result im_send_admit(struct im_slot *is, struct wk_call *c,
     const uint64_t began_us = quota->read_share ? wk_clock_now_us(is->im->opt.clock) : 0;
     if (quota->read_share && !im_budget_may_read(is, quota))
         return message_refuse(c, IM_REFUSED_VISITORS_READS, r.message_id);
-    /* Commands obey the flags and lists of the channel they belong to. */
-    if (im_channel_get(is, r.channel_type, channel.base, &ch) != WKIM_OK)
+    /* Commands and threads obey the flags and lists of the channel they belong to. */
+    if (im_channel_get(is, channel.channel_type, channel.base, &ch) != WKIM_OK)
         return message_refuse(c, IM_REFUSED_CHANNEL_UNREADABLE, r.message_id);
-    enum im_refusal why = message_permit(is, ch, &channel, &r, h.bits & IM_SEND_API, known);
+    enum im_refusal why = message_permit(is, ch, &channel, &r, &h, known);
     const unsigned receivers = 1u << IM_SOURCE_SUBSCRIBERS | 1u << IM_SOURCE_DENY;
     if (why == IM_PERMITTED && known && known->failed & receivers)
         why = IM_REFUSED_SOURCE_SILENT; /* It is not known who may be told of the message. */
@@ -550,7 +560,7 @@ enum wk_call_result im_send_admit(struct im_slot *is, struct wk_call *c,
     message_mark(is, ch, c->in->p, &h, &r, known);
     im_pace_propose(is, &send);
     const struct wk_channel_key stored = { r.channel_type, r.channel_id };
-    im_checkpoint_if_due(is, channel.command ? im_channel_peek(is, &stored) : ch);
+    im_checkpoint_if_due(is, channel.command || h.in_thread ? im_channel_peek(is, &stored) : ch);
     im_channel_trim(is);
     return WK_CALL_PROPOSE;
 }
@@ -640,6 +650,16 @@ static int message_store(struct im_slot *is, struct wk_txn *txn, struct im_chann
     return im_message_put(is, txn, ch, r, wk_slice(bytes, n), origin);
 }
 
+/* Returns what apply does if a thread cannot be linked. */
+static int message_leave_out_reply(struct wk_call *c, int rc, int64_t message_id)
+{
+    if (c && rc == WKIM_ENOTFOUND) {
+        c->number[0] = (uint64_t)message_id;
+        c->stage = IM_SEND_ROOTLESS;
+    }
+    return rc == WKIM_ENOTFOUND ? WKIM_OK : rc;
+}
+
 int im_send_apply(struct im_slot *is, struct wk_txn *txn, const struct im_command *cmd)
 {
     struct wk_call *c = cmd->call;
@@ -675,6 +695,8 @@ int im_send_apply(struct im_slot *is, struct wk_txn *txn, const struct im_comman
         }
         return WKIM_OK;
     }
+    if (h.in_thread && (rc = im_thread_link(is, txn, ch, h.root_seq)) != WKIM_OK)
+        return message_leave_out_reply(c, rc, r.message_id);
     struct wk_blob *send = c ? wk_blob_ref(c->in) : wk_blob_copy(cmd->in.p, cmd->in.n);
     const size_t at = (size_t)(h.record.p - (c ? c->in->p : cmd->in.p));
     const enum im_origin origin = h.bits & IM_SEND_API ? IM_FROM_BACKEND : IM_FROM_USER;
@@ -689,7 +711,7 @@ int im_send_apply(struct im_slot *is, struct wk_txn *txn, const struct im_comman
         }
         if (channel.command)
             rc = im_command_rows(is, txn, cmd->id, ch, &channel, &r, &h, c);
-        else if (!(h.bits & IM_SEND_QUIET))
+        else if (!(h.bits & IM_SEND_QUIET) && !h.in_thread)
             message_first(is, txn, cmd->id, ch, &channel, &r, c);
     }
     if (rc == WKIM_OK)
@@ -723,7 +745,9 @@ bool im_send_applied(struct im_slot *is, const struct im_command *cmd)
     wkim_channel_id channel;
     struct im_channel *ch;
 
-    if (c->stage == IM_SEND_ANSWERED) {
+    if (c->stage == IM_SEND_ROOTLESS)
+        (void)message_refuse(c, IM_REFUSED_THREAD_ROOT, (int64_t)c->number[0]);
+    if (c->stage == IM_SEND_ANSWERED || c->stage == IM_SEND_ROOTLESS) {
         im_pace_cancel(is, c);
         return true;
     }
@@ -732,7 +756,7 @@ bool im_send_applied(struct im_slot *is, const struct im_command *cmd)
     struct im_offline_row row = { .cls = im_class_of_channel(is->im, r.channel_type, &channel),
                                   .id = cmd->id };
     message_tell_rows(is, &h, &r, &row);
-    if (im_channel_get(is, r.channel_type, channel.base, &ch) == WKIM_OK) {
+    if (im_channel_get(is, channel.channel_type, channel.base, &ch) == WKIM_OK) {
         message_note_sent(is, &r, h.bits & (IM_SEND_NOTIFY | IM_SEND_OFFLINE) ? cmd->id : 0);
         im_kept_announce(is, cmd->id, &r);
         const struct im_options *o = &is->im->opt;

@@ -335,11 +335,6 @@ bool im_may_anybody_read(const struct im_actor *a)
     return permission_check_flags(a, false) == IM_PERMITTED;
 }
 
-bool im_history_is_joined(const struct im *im, const struct wk_row_channel *row)
-{
-    return (row->history ? row->history : im->opt.history) == WK_HISTORY_JOINED;
-}
-
 bool im_known_joins(const struct im_actor *a)
 {
     return a->id->channel_type != WKIM_CHANNEL_INFO &&
@@ -479,6 +474,10 @@ static int permission_look_at(void *arg, uint64_t seq)
 enum im_refusal im_permit_msgno(struct im_slot *is, struct im_channel *ch,
                                 const struct wk_record *r)
 {
+    /* A thread has numbers of its own, and ch is its parent. */
+    if (r->channel_type != ch->type &&
+        im_channel_get(is, r->channel_type, r->channel_id, &ch) != WKIM_OK)
+        return IM_REFUSED_CHANNEL_UNREADABLE;
     struct number n = { .is = is, .ch = ch, .no = r->client_msg_no };
     const struct wk_channel_key key = im_channel_key(ch);
     struct im_anchor passed;

@@ -35,19 +35,20 @@ static struct im_channel *prefetch_channels(struct im_slot *is, const struct sen
                                             uint32_t parts)
 {
     const struct wk_channel_key stored = { s->record.channel_type, s->record.channel_id };
-    const struct wk_channel_key base = { stored.type, s->id.base };
+    const struct wk_channel_key base = { s->id.channel_type, s->id.base };
+    const bool has_lists = !s->id.command && !s->head.in_thread;
 
-    if (s->record.flags & WKIM_FLAG_NO_PERSIST)
+    if (s->record.flags & WKIM_FLAG_NO_PERSIST && !s->head.in_thread)
         return im_channel_want(is, &base, parts);
     struct im_channel *ch =
-        im_channel_want(is, &stored, IM_PART_MSGNOS | (s->id.command ? 0 : parts));
+        im_channel_want(is, &stored, IM_PART_MSGNOS | (has_lists ? parts : 0));
     if (ch ? im_skip_may_be_due(is, ch) : is->restored.state.skip != 0)
         (void)im_skips_get(is->slot, &stored, &(struct im_skips){ 0 });
     if (ch && ch->row.has_sleepers)
         im_sleepers_prefetch(is, ch);
     if (ch && ch->last_seq)
         (void)im_msgno_prefetch(is, ch, s->record.client_msg_no);
-    return s->id.command ? im_channel_want(is, &base, parts) : ch;
+    return has_lists ? ch : im_channel_want(is, &base, parts);
 }
 
 static bool prefetch_is_allowed(struct im_slot *is, const struct wk_quota *q)
@@ -89,7 +90,7 @@ void im_send_prefetch(struct im_slot *is, wkim_slice in)
 
     if (im_send_read(&s.head, &s.record, &s.id, in) != WKIM_OK)
         return;
-    const uint32_t receivers = im_receiver_parts(is->im, s.record.channel_type);
+    const uint32_t receivers = im_receiver_parts(is->im, s.id.channel_type);
     if (s.head.bits & IM_SEND_API)
         (void)prefetch_channels(is, &s, receivers);
     else if (!im_is_visitor(is->im, s.record.from_uid))
@@ -131,7 +132,7 @@ void im_send_apply_prefetch(struct im_slot *is, wkim_slice in)
     /* A new leader delivers the last messages again. */
     const bool delivers = !is->im->alone && wk_slot_term(is->slot);
     (void)prefetch_channels(
-        is, &s, delivers || s.id.command ? im_receiver_parts(is->im, s.record.channel_type) : 0);
+        is, &s, delivers || s.id.command ? im_receiver_parts(is->im, s.id.channel_type) : 0);
     im_mentions_prefetch(is, s.record.payload);
     im_replies_prefetch(is, s.record.topic);
     im_files_prefetch(is, &s.record);

@@ -74,18 +74,17 @@ static void source_want_of_peer(const struct im_slot *is, const struct wk_record
 static void source_want_of_channel(const struct im_slot *is, const struct im_send_head *h,
                                    const struct wk_record *r, struct wants *w)
 {
-    bool open = h->bits & IM_SEND_API ? im_open_type(r->channel_type)
-                                      : im_open_to_users(is->im, r->channel_type);
-    bool own = r->channel_type == WKIM_CHANNEL_VISITORS &&
-               wk_slice_eq(r->channel_id, r->from_uid);
-    bool checked = !(h->bits & IM_SEND_API) && r->channel_type != WKIM_CHANNEL_PERSON &&
-                   (!open || (r->channel_type == WKIM_CHANNEL_VISITORS && !own));
+    const uint8_t type = w->channel.channel_type;
+    bool open = h->bits & IM_SEND_API ? im_open_type(type) : im_open_to_users(is->im, type);
+    bool own = type == WKIM_CHANNEL_VISITORS && wk_slice_eq(r->channel_id, r->from_uid);
+    bool checked = !(h->bits & IM_SEND_API) && type != WKIM_CHANNEL_PERSON &&
+                   (!open || (type == WKIM_CHANNEL_VISITORS && !own));
 
-    w->type = r->channel_type;
+    w->type = type;
     w->id = w->channel.base;
     if (checked)
         w->uid[0] = r->from_uid;
-    if (!im_source_owns(is->im, r->channel_type) || h->bits & IM_SEND_LIST)
+    if (!im_source_owns(is->im, type) || h->bits & IM_SEND_LIST)
         return;
     w->lists = 1u << IM_SOURCE_SUBSCRIBERS;
     if (checked)
@@ -699,7 +698,10 @@ enum wk_call_result im_send_handle(struct im_slot *is, struct wk_call *c)
 {
     const struct im_options *o = &is->im->opt;
     const bool may_wait = o->source.system || o->quotas[WK_CLASS_USER].budgets[WK_BUDGET_NEW_CHATS];
+    struct im_send_head h;
 
+    if (im_send_decode(&h, wk_blob_slice(c->in)) == WKIM_OK && h.in_thread && !h.root_seq)
+        return im_root_search(is, c, im_send_handle);
     return may_wait ? source_admit(is, c) : source_send(is, c, NULL);
 }
 

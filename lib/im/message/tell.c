@@ -8,6 +8,7 @@
 #include "im/message/tell.h"
 #include "im/channel/channel.h"
 #include "im/channel/readers.h"
+#include "im/channel/thread_channels.h"
 #include "im/message/internal.h"
 
 struct telling {
@@ -140,6 +141,17 @@ static int tell_find_readers(struct telling *t, wkim_slice only, struct wk_buf *
 bool im_tell_readers(struct im_slot *is, const struct im_subject *about, wkim_slice only,
                      const struct wk_event *e)
 {
+    struct wk_thread_id thread;
+    struct im_subject root;
+
+    /* The readers of a reply are those of its thread's root. */
+    if (wk_thread_id_read(&thread, about->key.type, about->key.id)) {
+        root = (struct im_subject){ .key = im_thread_parent(&thread),
+                                    .seq = im_thread_root_seq(is, &about->key) };
+        if (!root.seq)
+            return false;
+        about = &root;
+    }
     struct telling t = { .about = about, .id = im_key_id(&about->key) };
     struct wk_buf listed = WK_BUF_INIT;
     struct im_channel *ch;

@@ -4,6 +4,7 @@
 #include "im/channel/revision.h"
 #include "im/client.h"
 #include "proto/content.h"
+#include "proto/thread_id.h"
 
 #define INTERVAL_US 3000000
 
@@ -16,9 +17,14 @@ bool im_client_is_typing(const struct im *im, const struct wk_record *r)
 bool im_typing_is(const struct im *im, const wkim_channel_id *id, const struct wk_record *stored)
 {
     struct wk_record r = *stored;
+    struct wk_thread_name name;
 
-    r.channel_id =
-        r.channel_type == WKIM_CHANNEL_PERSON ? wkim_channel_id_peer(id, r.from_uid) : id->base;
+    if (r.channel_type != id->channel_type)
+        r.channel_id = wk_thread_name_for(&name, r.channel_type, r.channel_id, r.from_uid);
+    else if (r.channel_type == WKIM_CHANNEL_PERSON)
+        r.channel_id = wkim_channel_id_peer(id, r.from_uid);
+    else
+        r.channel_id = id->base;
     return im_client_is_typing(im, &r);
 }
 

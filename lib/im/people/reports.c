@@ -11,6 +11,7 @@
 #include "im/file_requests.h"
 #include "im/outbox.h"
 #include "im/report_requests.h"
+#include "proto/thread_id.h"
 #include "store/uncommitted.h"
 
 #define PAGE_BYTES ((size_t)4 << 20)
@@ -91,7 +92,10 @@ static int reports_queue(struct im_slot *is, struct wk_txn *txn, const struct im
 static void reports_hold_files(struct im_slot *is, wkim_slice id, const struct im_reported *r,
                                bool begins)
 {
-    struct im_file_hold hold = { .place = im_key_id(&r->key).base, .holder = id, .begins = begins };
+    struct wk_thread_id room;
+    struct im_file_hold hold = { .place = wk_channel_place(&room, r->key.type, r->key.id),
+                                 .holder = id,
+                                 .begins = begins };
 
     for (size_t at = 0; at + IM_FILE_ID_BYTES <= r->files.n; at += IM_FILE_ID_BYTES) {
         hold.id = wk_slice(r->files.p + at, IM_FILE_ID_BYTES);

@@ -3,10 +3,12 @@
 #include "im/push/push.h"
 #include "base/json.h"
 #include "cluster/scatter.h"
+#include "im/channel/bounds.h"
 #include "im/channel/channel.h"
 #include "im/deliver/deliver.h"
 #include "im/event/event.h"
 #include "im/message/audience.h"
+#include "im/parent.h"
 #include "im/profile.h"
 #include "im/push/narrow.h"
 #include "im/told/told.h"
@@ -22,8 +24,13 @@ struct selection {
     struct wk_store *store;
     struct im_push_select_row row;
     struct im_push_select request;
+    /* The next three are those of the parent if the message is in a thread. */
+    struct wk_channel_key chat;
     wkim_channel_id id;
     struct wk_row_channel channel;
+    struct wk_thread_id thread;
+    bool in_thread;
+    uint64_t root_seq;
     struct wk_buf record;
     struct wk_record message; /* borrows from record */
     bool group;               /* false: the id names all recipients */
@@ -72,7 +79,7 @@ static int select_check_message(struct selection *s)
     if (wk_record_decode(&s->message, wk_buf_slice(&s->record)) != WKIM_OK ||
         s->message.revoker.n || im_expired(s->is->im->opt.clock, &s->message, now_ms) ||
         s->message.timestamp_ms + s->is->im->opt.push_max_age_ms < now_ms ||
-        r->seq < s->channel.retained_from)
+        (s->in_thread ? s->root_seq : r->seq) < s->channel.retained_from)
         return WKIM_ENOTFOUND;
     return WKIM_OK;
 }
@@ -135,8 +142,8 @@ static bool select_reaches(const struct selection *s, uint32_t slot)
 
 static void select_begin_filter(const struct selection *s, uint32_t slot, struct wk_buf *filter)
 {
-    const struct im_push_filter head = { .key = s->request.key,
-                                         .seq = s->request.seq,
+    const struct im_push_filter head = { .key = s->chat,
+                                         .seq = s->in_thread ? IM_SEQ_UNNUMBERED : s->request.seq,
                                          .listed = im_audience_is_listed(s->audience, &s->channel),
                                          .badge = s->is->im->opt.push_badge };
 
@@ -151,12 +158,15 @@ static void select_begin_filter(const struct selection *s, uint32_t slot, struct
 static bool select_is_told(const struct selection *s, wkim_slice uid, const struct im_recipient *r)
 {
     const struct im_told_message m = {
-        .seq = s->request.seq,
+        .seq = s->in_thread ? s->root_seq : s->request.seq,
         .is_own = wk_slice_eq(uid, s->message.from_uid),
         .is_for_others = s->visibles && !im_members_has(s->visibles, uid),
     };
 
-    return im_is_told(IM_OUTLET_PUSH, r, &m);
+    /* Positions in the parent say only whether the user sees the root. */
+    const struct im_recipient access = { .denied = r->denied, .first_seq = r->first_seq };
+
+    return im_is_told(IM_OUTLET_PUSH, s->in_thread ? &access : r, &m);
 }
 
 /* The candidates are gone through twice if a slot fails: then its own are left undecided. */
@@ -216,7 +226,7 @@ static int select_add_recipients(struct selection *s, const struct im_members *m
         (void)select_add_member(s, uid, &(struct wk_row_member){ 0 });
     if (members || !s->group)
         return WKIM_OK;
-    return wk_member_scan(s->store, s->call->slot, &s->request.key, WK_LIST_SUBSCRIBER, WK_LIT(""),
+    return wk_member_scan(s->store, s->call->slot, &s->chat, WK_LIST_SUBSCRIBER, WK_LIT(""),
                           select_add_member, s);
 }
 
@@ -246,12 +256,26 @@ static int select_find_candidates(struct selection *s, const struct im_members *
     return rc == WKIM_OK ? select_add_candidates(s, stored) : rc;
 }
 
+/* WKIM_ENOTFOUND: the thread has ended, or no longer has the message. */
+static int select_read_root(struct selection *s)
+{
+    struct wk_row_channel thread;
+    const int rc = im_channel_row_as_read(s->store, s->call->slot, &s->request.key, &thread);
+
+    s->root_seq = thread.root_seq;
+    if (rc == WKIM_OK && (!thread.root_seq || s->request.seq < thread.retained_from))
+        return WKIM_ENOTFOUND;
+    return rc;
+}
+
 static void select_read_candidates(struct im_slot *is, struct wk_call *c)
 {
     struct selection *s = c->mark;
     const struct im_push_select *r = &s->request;
-    int rc = im_push_optional(wk_channel_get(s->store, c->slot, &r->key, &s->channel));
+    int rc = im_push_optional(wk_channel_get(s->store, c->slot, &s->chat, &s->channel));
 
+    if (rc == WKIM_OK && s->in_thread)
+        rc = select_read_root(s);
     if (rc == WKIM_OK)
         rc = wk_message_get(s->store, c->slot, &r->key, r->seq, &s->record);
     if (rc == WKIM_OK)
@@ -273,7 +297,7 @@ static void select_read_narrowed(struct im_slot *is, struct wk_call *c)
 /* Borrows the members from the data source or the channel.  NULL: they are not in memory. */
 static const struct im_members *select_members_in_memory(const struct selection *s)
 {
-    const struct im_channel *ch = im_channel_peek(s->is, &s->request.key);
+    const struct im_channel *ch = im_channel_peek(s->is, &s->chat);
     const struct im_members *members;
 
     if (im_audience_subscribers(s->audience, &members) != WKIM_OK)
@@ -288,7 +312,7 @@ static bool select_from_memory(struct selection *s)
     const struct im_members *members;
     struct wk_record copy;
 
-    if (!ch || wk_record_decode(&copy, s->row.record) != WKIM_OK ||
+    if (!ch || s->in_thread || wk_record_decode(&copy, s->row.record) != WKIM_OK ||
         copy.setting & WKIM_SETTING_STREAM ||
         !im_messages_are_unchanged(s->is->im, s->call->slot, s->row.id) ||
         im_audience_subscribers(s->audience, &members) != WKIM_OK)
@@ -321,7 +345,7 @@ static int select_read_names(struct selection *s)
     if (s->sender && wk_scatter_code(s->sender) == WKIM_OK)
         (void)im_profile_take(&sender, wk_scatter_answer(s->sender, select_sender_slot(s)));
     if (s->group && !s->title.n)
-        rc = im_profile_get(s->store, s->call->slot, &s->request.key, &row, &group);
+        rc = im_profile_get(s->store, s->call->slot, &s->chat, &row, &group);
     const wkim_slice name = group.name.n ? group.name : sender.name;
     if (name.n || s->is->im->opt.clients.plain_content) {
         wk_buf_printf(&s->names, ",\"title\":");
@@ -510,7 +534,7 @@ static bool select_narrow(struct selection *s)
         return false;
     for (uint32_t slot = 0; slot < s->is->im->n_owners; slot++)
         s->failed[slot] = !select_reaches(s, slot);
-    s->narrowing = im_narrowing_new(s->is, s->request.key, members, s->failed);
+    s->narrowing = im_narrowing_new(s->is, s->chat, members, s->failed);
     if (!s->narrowing)
         return false;
     im_narrowing_ask(s->narrowing, select_slots_answered, s);
@@ -549,13 +573,15 @@ enum wk_call_result im_push_select_handle(struct im_slot *is, struct wk_call *c)
     s->call = c;
     s->row = row;
     s->store = wk_slot_store(is->slot);
-    s->id = im_key_id(&s->request.key);
-    s->group = s->request.key.type != WKIM_CHANNEL_PERSON;
+    s->chat = im_parent_key(&s->request.key, &s->thread);
+    s->in_thread = s->chat.type != s->request.key.type;
+    s->id = im_key_id(&s->chat);
+    s->group = s->chat.type != WKIM_CHANNEL_PERSON;
     s->failed = s->unanswered + is->im->n_owners;
     if (row.id)
         im_window_unanswered(is, row.id, s->unanswered);
     c->stage = IM_PUSH_ASKS_SOURCE;
-    const int rc = im_audience_start(&s->audience, is, c, &s->request.key, select_begin);
+    const int rc = im_audience_start(&s->audience, is, c, &s->chat, select_begin);
     if (rc != WKIM_OK) {
         c->code = rc;
         select_end(is, c);

@@ -12,6 +12,7 @@
 #include "im/message/check.h"
 #include "im/message/gate.h"
 #include "im/history_requests.h"
+#include "im/parent.h"
 #include "im/relation.h"
 #include "im/update/spelling.h"
 
@@ -372,15 +373,19 @@ static void admit_checked(struct im_slot *is, struct wk_call *c, const struct im
 static int admit_backend(struct im_slot *is, uint16_t op, const struct im_update *u)
 {
     struct wk_row_channel row = { 0 };
+    struct wk_thread_id room;
+    const struct wk_channel_key key = im_parent_key(&u->key, &room);
     const bool adds = op == IM_EDIT || (op == IM_PIN && u->flags & IM_UPDATE_ON);
-    const int rc = adds ? im_channel_row(is, u->key.type, u->key.id, &row) : WKIM_OK;
+    const int rc = adds ? im_channel_row(is, key.type, key.id, &row) : WKIM_OK;
 
-    return im_is_deleted(is->im, u->key.type, &row) ? WKIM_EDENIED : rc;
+    return im_is_deleted(is->im, key.type, &row) ? WKIM_EDENIED : rc;
 }
 
 static enum wkim_action admit_action(uint16_t op, const struct im_update *u)
 {
-    if (op == IM_PIN && u->key.type != WKIM_CHANNEL_PERSON)
+    struct wk_thread_id room;
+
+    if (op == IM_PIN && im_parent_key(&u->key, &room).type != WKIM_CHANNEL_PERSON)
         return IM_ACTION_PIN;
     return op == IM_EDIT || op == IM_REACT || op == IM_PIN ? WKIM_ACTION_UPDATE : WKIM_ACTION_READ;
 }

@@ -11,6 +11,7 @@
 #include "im/channel/summary.h"
 #include "im/event/event.h"
 #include "im/message/message.h"
+#include "im/parent.h"
 #include "im/update/spelling.h"
 #include "store/uncommitted.h"
 
@@ -345,6 +346,22 @@ static int apply_pin(struct change *x, bool on)
     return rc == WKIM_OK ? im_pins_put(x->is, x->txn, &x->u.key, &pins) : rc;
 }
 
+/* 1, 0 or an error.  The admins of a thread are those of its parent. */
+static int apply_is_admin(const struct change *x)
+{
+    struct im_channel *ch = x->ch;
+    struct wk_thread_id room;
+
+    if (ch->row.root_seq) {
+        const struct wk_channel_key parent = im_parent_key(&x->u.key, &room);
+        const int rc = im_channel_get(x->is, parent.type, parent.id, &ch);
+
+        if (rc != WKIM_OK)
+            return rc;
+    }
+    return im_roles_apply(ch->type, &ch->row) && im_entry_of(ch, x->u.uid).role >= WKIM_ROLE_ADMIN;
+}
+
 /* 1, 0 or an error.  The user may have left since the leader checked. */
 static int apply_is_member(struct im_slot *is, struct im_channel *ch, wkim_slice uid)
 {
@@ -410,9 +427,11 @@ static int apply_to_message(struct change *x)
         rc = apply_load(x);
     if (rc != WKIM_OK)
         return rc;
-    if (x->cmd->op == IM_REVOKE && !wk_slice_eq(x->u.uid, x->message.from_uid) &&
-        im_roles_apply(x->ch->type, &x->ch->row) &&
-        im_entry_of(x->ch, x->u.uid).role >= WKIM_ROLE_ADMIN)
+    if (x->cmd->op == IM_REVOKE && !wk_slice_eq(x->u.uid, x->message.from_uid))
+        rc = apply_is_admin(x);
+    if (rc < 0)
+        return rc;
+    if (rc)
         x->u.flags &= (uint8_t)~IM_UPDATE_ENFORCE; /* admins moderate without a time limit */
     if (x->u.flags & IM_UPDATE_ENFORCE && !wk_slice_eq(x->u.uid, x->message.from_uid))
         return IM_UPDATE_NOT_AUTHOR;

@@ -15,6 +15,7 @@
 #include "im/deliver/deliver.h"
 #include "im/deliver/live.h"
 #include "im/message/tell.h"
+#include "im/parent.h"
 #include "im/update/broadcast.h"
 #include "im/user/user.h"
 #include "proto/hints.h"
@@ -116,7 +117,7 @@ static bool hint_push(struct im_slot *is, const struct hint *u, wkim_slice name,
                                     .data = wk_buf_slice(&data) };
     if (!data.oom && hint_is_for_members(u))
         im_fanout_event(is, u->key.type, u->key.id, to, &event);
-    else if (!data.oom && u->kind == HINT_MESSAGE)
+    else if (!data.oom && (u->kind == HINT_MESSAGE || im_is_thread(&u->key)))
         left_out = im_tell_readers(is, &about, to, &event);
     else if (!data.oom) /* at most one a second, and it stands in for those beyond the budget */
         im_fanout_paced_event(is, u->key.type, u->key.id, to, &event);
@@ -127,12 +128,15 @@ static bool hint_push(struct im_slot *is, const struct hint *u, wkim_slice name,
 
 static bool hint_send(struct im_slot *is, const struct hint *u)
 {
-    const wkim_channel_id id = im_key_id(&u->key);
+    struct wk_thread_name name;
+    struct wk_thread_id room;
+    const struct wk_channel_key chat = im_parent_key(&u->key, &room);
+    const wkim_channel_id id = im_key_id(&chat);
 
-    if (u->key.type != WKIM_CHANNEL_PERSON && u->key.type != WKIM_CHANNEL_AGENT)
+    if (chat.type != WKIM_CHANNEL_PERSON && chat.type != WKIM_CHANNEL_AGENT)
         return hint_push(is, u, u->key.id, WK_LIT(""));
     for (uint8_t i = 0; i < id.n_uids; i++)
-        hint_push(is, u, wkim_channel_id_peer(&id, id.uids[i]), id.uids[i]);
+        hint_push(is, u, im_name_in_pair(&u->key, id.uids[i], &name), id.uids[i]);
     return false;
 }
 

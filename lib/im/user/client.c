@@ -2,6 +2,7 @@
 #include "im/internal.h"
 
 #include "proto/content.h"
+#include "proto/thread_id.h"
 
 static bool client_mentions_too_many(wkim_slice payload)
 {
@@ -16,8 +17,12 @@ static bool client_mentions_too_many(wkim_slice payload)
 
 static enum im_refusal client_check(const struct im *im, const struct wk_record *r)
 {
-    if (!im_type_is_offered(im, r->channel_type))
-        return IM_REFUSED_CHANNEL_TYPE;
+    struct wk_thread_id thread;
+    const bool is_thread = wk_thread_id_read(&thread, r->channel_type, r->channel_id);
+    const uint8_t type = is_thread ? thread.parent_type : r->channel_type;
+
+    if (!im_type_is_offered(im, type))
+        return type == WKIM_CHANNEL_THREAD ? IM_REFUSED_THREAD_ID : IM_REFUSED_CHANNEL_TYPE;
     if (im->opt.version3 && !r->payload.n)
         return IM_REFUSED_PAYLOAD_EMPTY;
     if (im->opt.clients.self_service && client_mentions_too_many(r->payload))

@@ -4,4 +4,5 @@
 #include "im/internal.h"
 
 enum wk_call_result im_history_view_handle(struct im_slot *is, struct wk_call *c);
+enum wk_call_result im_thread_summaries_handle(struct im_slot *is, struct wk_call *c);
 #endif

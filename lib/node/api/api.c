@@ -1,8 +1,11 @@
 /* From a public call to a call of a slot, and back into the caller's queue. */
 #include "node/reply.h"
+#include "base/level.h"
 #include "base/limits.h"
 #include "node/service/checks.h"
 #include "node/peers/level.h"
+#include "node/service/threads.h"
+#include "proto/thread_id.h"
 #include "store/fork.h"
 
 int wk_api_started(const struct wkim_node *n)
@@ -137,6 +140,12 @@ int wk_api_ready_uid(const struct wkim_node *n, wkim_slice uid)
     return rc == WKIM_OK ? wk_api_check_uid("uid", uid) : rc;
 }
 
+int wk_thread_check_level(const wkim_node *n, uint8_t type, wkim_slice id)
+{
+    return wk_is_thread(type, id) ? wk_api_require_level(n, WK_LEVEL_10, "a thread of type 13")
+                                  : WKIM_OK;
+}
+
 int wk_api_channel_slot(struct wkim_node *n, uint8_t type, const struct wk_buf *stored_id,
                         uint32_t *slot)
 {
@@ -145,9 +154,9 @@ int wk_api_channel_slot(struct wkim_node *n, uint8_t type, const struct wk_buf *
     if (stored_id->oom)
         return wk_refuse(WKIM_ENOMEM, "%s", wkim_strerror(WKIM_ENOMEM));
     wkim_channel_id_read(&id, type, wk_buf_slice(stored_id));
-    *slot = wk_api_slot(n, id.base);
+    *slot = im_channel_slot(n->cluster, type, id.stored);
     return wk_channel_id_fits(&id)
-               ? WKIM_OK
+               ? wk_thread_check_level(n, type, id.stored)
                : wk_refuse(WKIM_ETOOBIG,
                            "channel_id is too long: it would be stored with %zu bytes",
                            stored_id->n);
@@ -236,6 +245,26 @@ void wk_api_done(struct wk_call *c)
         api_free(a);
 }
 
+/* Refuses a request that would give a thread what only its parent has. */
+static int api_check_thread(uint16_t op, wkim_slice request)
+{
+    const unsigned rights = im_op_rights(op);
+    struct wk_cursor at = wk_cursor(request);
+    struct wk_channel_key key;
+    wkim_channel_id id;
+
+    if (!(rights & (IM_NO_THREAD | IM_NO_THREAD_OF_UID)))
+        return WKIM_OK;
+    if (rights & IM_NO_THREAD_OF_UID)
+        (void)wk_cursor_str(&at);
+    im_channel_key_decode(&at, &key);
+    wkim_channel_id_read(&id, key.type, key.id);
+    if (!wk_is_thread(key.type, id.base))
+        return WKIM_OK;
+    return wk_refuse(WKIM_EINVAL, "a thread has no members, settings, commands or conversation of "
+                                  "its own: name its parent");
+}
+
 int wk_api_prepare(struct wk_api_call **out, struct wkim_node *n, uint16_t op, uint32_t slot,
                    struct wk_buf *in, wkim_slice text, wkim_queue *q, uint64_t tag)
 {
@@ -243,6 +272,8 @@ int wk_api_prepare(struct wk_api_call **out, struct wkim_node *n, uint16_t op, u
 
     if (rc == WKIM_OK)
         rc = wk_checks_admit(op);
+    if (rc == WKIM_OK)
+        rc = api_check_thread(op, wk_buf_slice(in));
     if (rc == WKIM_OK)
         rc = wk_api_enter(n);
     if (rc != WKIM_OK) {

@@ -3,6 +3,7 @@
 #include <stdio.h>
 #include "bundle/bundle.h"
 #include "config/config.h"
+#include "im/channel/bounds.h"
 #include "im/files/file_links.h"
 #include "im/channel/pins.h"
 #include "im/channel/roles.h"
@@ -69,9 +70,7 @@ static struct wk_item export_item(uint8_t kind, const struct wk_browse_row *k)
 static int export_channel_row(const struct exporting *e, const struct wk_channel_key *key,
                               struct wk_row_channel *row)
 {
-    *row = (struct wk_row_channel){ .exists = false };
-    const int rc = wk_channel_get(e->store, e->slot, key, row);
-    return rc == WKIM_ENOTFOUND ? WKIM_OK : rc;
+    return im_channel_row_as_read(e->store, e->slot, key, row);
 }
 
 /* ---- messages -------------------------------------------------------------------------------- */

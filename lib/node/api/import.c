@@ -489,6 +489,8 @@ static int import_bundles(struct importing *i, wkim_error *err)
         import_seen_fini(&i->seen);
     }
     if (rc == WKIM_OK)
+        rc = import_link_threads(i); /* before an erasure can delete a root */
+    if (rc == WKIM_OK)
         rc = import_start_erasures(i);
     if (rc == WKIM_OK)
         rc = import_flush(i);
@@ -664,6 +666,8 @@ static int import_all(struct importing *i, wkim_error *err)
         rc = import_continue(i, err);
     else if (rc == WKIM_OK)
         rc = i->bundles ? import_bundles(i, err) : import_run(i, err);
+    if (rc == WKIM_OK)
+        rc = import_link_threads(i);
     if (rc == WKIM_OK && skips)
         rc = import_add_skip(i, err);
     if (rc == WKIM_OK && writes)
@@ -675,6 +679,7 @@ static int import_all(struct importing *i, wkim_error *err)
     wk_buf_fini(&i->row);
     wk_buf_fini(&i->text);
     wk_buf_fini(&i->log_id);
+    wk_buf_fini(&i->threads);
     return rc == WKIM_OK && writes ? import_finish(i, err) : rc;
 }
 

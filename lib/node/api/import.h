@@ -90,6 +90,7 @@ struct importing {
     wkim_import_counts counts;
     struct wk_buf row, text;
     struct wk_buf erasures; /* (str uid)*: they start when all rows are there */
+    struct wk_buf threads;  /* (str id)*: they are linked when all rows are there */
     uint64_t now_ms, told_ms, records;
     /* The log whose messages come now; its end is told behind them. */
     bool in_log;
@@ -120,6 +121,9 @@ int import_end_log(struct importing *i);
 int import_is_ahead(const struct importing *i, const struct wk_item *item);
 const char *import_judge(const struct wk_item *item); /* NULL, or why no row has room for it */
 void import_count(wkim_import_counts *c, uint8_t kind);
+
+/* ---- import_threads.c ------------------------------------------------------------------------ */
+int import_link_threads(struct importing *i); /* All rows must be stored. */
 
 /* ---- import_shared.c ------------------------------------------------------------------------- */
 int import_note_files(struct importing *i, const struct wk_item *message);

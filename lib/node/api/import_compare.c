@@ -6,12 +6,13 @@
 #include "im/profile.h"
 #include "im/push_requests.h"
 #include "im/report_requests.h"
+#include "proto/thread_id.h"
 #include "store/browse.h"
 #include "store/sent.h"
 
 uint32_t import_slot_among(uint32_t count, const struct wk_item *item)
 {
-    wkim_channel_id id;
+    struct wk_thread_id room;
 
     if (item->kind == WK_ITEM_SYSTEM_UID)
         return 0;
@@ -22,8 +23,7 @@ uint32_t import_slot_among(uint32_t count, const struct wk_item *item)
     if (wk_item_has_uid(item->kind) && item->kind != WK_ITEM_MEMBER && item->kind != WK_ITEM_SENT &&
         item->kind != WK_ITEM_REACTION && item->kind != WK_ITEM_RECEIPT)
         return wk_slot_among(count, item->uid);
-    wkim_channel_id_read(&id, item->channel_type, item->channel_id);
-    return wk_slot_among(count, id.base);
+    return wk_slot_among(count, wk_channel_place(&room, item->channel_type, item->channel_id));
 }
 
 uint32_t import_slot(const struct wkim_node *n, const struct wk_item *item)

@@ -15,6 +15,7 @@
 #include "im/state_requests.h"
 #include "im/update/update.h"
 #include "im/row_forms.h"
+#include "proto/thread_id.h"
 
 #define ROW_BYTES_MAX (WK_WAL_RECORD_BYTES_MAX / 2)
 #define K(kind) (1u << WK_ITEM_##kind)
@@ -679,6 +680,25 @@ int import_write(struct importing *i, const struct wk_item *item)
     return kinds[item->kind].write(i, item);
 }
 
+/* Returns why the record of a thread is left out, or NULL. */
+static const char *import_note_thread(struct importing *i, const struct wk_item *item)
+{
+    if (!wk_is_thread(item->channel_type, item->channel_id))
+        return NULL;
+    if (i->node && wkim_node_level(i->node) < WK_LEVEL_10)
+        return "a thread of type 13 needs `wkim-server upgrade`";
+    switch (item->kind) {
+    case WK_ITEM_CHANNEL:
+    case WK_ITEM_CHANNEL_STATE:
+    case WK_ITEM_MEMBER:
+    case WK_ITEM_CONVERSATION: return "a thread has no members, settings or conversation";
+    case WK_ITEM_LOG:
+        wk_buf_str(&i->threads, item->channel_id);
+        return NULL;
+    default: return NULL;
+    }
+}
+
 int import_item(struct importing *i, const struct wk_item *item)
 {
     const char *why = import_judge(item);
@@ -687,6 +707,8 @@ int import_item(struct importing *i, const struct wk_item *item)
     import_count(&i->counts, item->kind);
     if (!why && (kinds[item->kind].of_history || i->only_adds) && import_is_forked(i, item))
         why = "conflict: its channel has another history here";
+    if (!why)
+        why = import_note_thread(i, item);
     if (rc != WKIM_OK || why)
         return rc != WKIM_OK ? rc : import_leave_out(i, item, why);
     if (i->node && !i->fresh && item->kind != WK_ITEM_MESSAGE)

@@ -27,7 +27,7 @@ static int view_fill_items(struct wkim_reply *r, struct wk_cursor items)
     return reactions ? wk_api_fill_updates(r, items) : WKIM_OK;
 }
 
-static void view_fill(struct wk_api_call *a, struct wkim_reply *r)
+void wk_api_fill_view(struct wk_api_call *a, struct wkim_reply *r)
 {
     struct wk_buf records = r->bytes;
     struct wk_cursor entries = wk_cursor(wk_buf_slice(&records)), last = wk_cursor(WK_LIT(""));
@@ -97,5 +97,5 @@ int wk_api_view(wkim_node *n, const wkim_message_range *r, wkim_queue *q, uint64
                                           .events_basic = r->events_basic == 1,
                                           .max_bytes = r->max_bytes };
     im_history_view_encode(&t.request, &view);
-    return wk_api_target_send(&t, IM_MESSAGE_VIEW, WK_REPLY_NONE, view_fill, q, tag);
+    return wk_api_target_send(&t, IM_MESSAGE_VIEW, WK_REPLY_NONE, wk_api_fill_view, q, tag);
 }

@@ -3,6 +3,7 @@
 #include "base/limits.h"
 #include "im/charge.h"
 #include "im/client.h"
+#include "im/parent.h"
 #include "im/repeat.h"
 #include "node/peers/clock.h"
 #include "node/send/send_rules.h"
@@ -400,9 +401,10 @@ static void send_refuse(struct wk_conn *c, const struct wk_send *s, uint64_t ack
     send_wait_in_order(c);
 }
 
-/* Whose personal lists come before those of the channel; empty: nobody's. */
+/* Whose personal lists come before those of the channel; empty: nobody's.  For a thread, `chat` is
+ * its parent. */
 static wkim_slice send_addressee(const struct wk_conn *c, const struct wk_send *s,
-                                 wkim_slice stored_id)
+                                 struct wk_channel_key chat)
 {
     wkim_channel_id id;
 
@@ -410,7 +412,7 @@ static wkim_slice send_addressee(const struct wk_conn *c, const struct wk_send *
         return s->channel_id;
     if (s->channel_type == WKIM_CHANNEL_GROUP)
         return wk_slice(NULL, 0);
-    wkim_channel_id_read(&id, s->channel_type, stored_id);
+    wkim_channel_id_read(&id, chat.type, chat.id);
     return im_addressee(&id, c->im.uid);
 }
 
@@ -443,7 +445,10 @@ static enum im_refusal send_make_call(struct wk_conn *c, struct send_op *op,
         wk_buf_fini(&sid);
         return IM_REFUSED_RECV_LONG;
     }
-    struct im_send_head h = { .conn = c->im.conn };
+    struct wk_thread_id room;
+    const struct wk_channel_key chat =
+        im_parent_key(&(struct wk_channel_key){ r.channel_type, r.channel_id }, &room);
+    struct im_send_head h = { .conn = c->im.conn, .in_thread = chat.type != r.channel_type };
     wk_buf_clear(b);
     im_send_encode(b, &h, &r);
     struct wk_blob *in = b->oom || sid.oom ? NULL : wk_blob_copy(b->p, b->n);
@@ -452,7 +457,7 @@ static enum im_refusal send_make_call(struct wk_conn *c, struct send_op *op,
         return IM_REFUSED_MEMORY;
     }
     bool person = s->channel_type == WKIM_CHANNEL_PERSON;
-    const wkim_slice to = send_addressee(c, s, r.channel_id);
+    const wkim_slice to = send_addressee(c, s, chat);
     wk_call_init(&op->call, to.n ? IM_SEND_PEER : IM_SEND, in, send_done);
     op->call.slot = to.n ? wk_cluster_slot_of(c->node->cluster, to)
                          : im_channel_slot(c->node->cluster, r.channel_type, r.channel_id);

@@ -8,6 +8,7 @@
 
 #include "im/erasure/erasure.h"
 #include "im/history_requests.h"
+#include "im/parent.h"
 #include "im/told.h"
 #include "im/told_requests.h"
 #include "node/node.h"
@@ -112,9 +113,11 @@ void wk_reread_add_users(struct wk_reread *r, enum wk_told_of what,
     if (!c)
         return;
     const struct wk_channel_key stored = { messages->channel_type, messages->channel_id };
-    const wkim_channel_id id = im_key_id(&stored);
+    struct wk_thread_id room;
+    const struct wk_channel_key chat = im_parent_key(&stored, &room);
+    const wkim_channel_id id = im_key_id(&chat);
     for (const struct wk_record *m = messages; m < messages + n_messages; m++) {
-        const bool is_numbered = m->message_seq && !id.command;
+        const bool is_numbered = m->message_seq && !id.command && chat.type == stored.type;
         const struct im_told_item item = { .seq = is_numbered ? m->message_seq : IM_SEQ_UNNUMBERED,
                                            .sender = m->from_uid };
         im_told_item_encode(&items, &item);
@@ -123,7 +126,7 @@ void wk_reread_add_users(struct wk_reread *r, enum wk_told_of what,
     const bool account_only = what == WK_TOLD_OF_FRESH_OFFLINE || stored.type == WKIM_CHANNEL_TEMP;
     const enum im_outlet outlet =
         what == WK_TOLD_OF_REMINDER ? IM_OUTLET_REMINDER : IM_OUTLET_OFFLINE;
-    im_told_encode(&c->question, &(struct im_told){ .key = { stored.type, id.base },
+    im_told_encode(&c->question, &(struct im_told){ .key = { chat.type, id.base },
                                                     .outlet = (uint8_t)outlet,
                                                     .account_only = account_only,
                                                     .messages = wk_buf_slice(&items),
@@ -319,7 +322,7 @@ static void reread_ask_message(struct copy *c)
         reread_ask_erasure(c);
     } else {
         im_lookup_encode(&in, &q);
-        reread_ask(c, IM_MESSAGE_GET, wk_cluster_slot_of(n->cluster, im_key_id(&q.key).base), &in,
+        reread_ask(c, IM_MESSAGE_GET, im_channel_slot(n->cluster, q.key.type, q.key.id), &in,
                    reread_got_message);
     }
 }

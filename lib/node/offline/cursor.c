@@ -5,6 +5,7 @@
 #include "im/channel/channel.h"
 #include "im/records/records.h"
 #include "node/reply.h"
+#include "proto/thread_id.h"
 #include "store/browse.h"
 
 #define BATCH_BYTES (256u << 10)
@@ -273,8 +274,9 @@ static int cursor_select(wkim_store_cursor *c, wkim_slice id, uint8_t channel_ty
     if (c->only_id.oom)
         return wk_refuse(WKIM_ENOMEM, "%s", wkim_strerror(WKIM_ENOMEM));
     c->only = (struct wk_channel_key){ channel_type, wk_buf_slice(&c->only_id) };
-    c->slot =
-        wk_crc32_ieee(by_channel ? im_key_id(&c->only).base : id) % c->reader->info.slot_count;
+    struct wk_thread_id room;
+    const wkim_slice place = by_channel ? wk_channel_place(&room, channel_type, c->only.id) : id;
+    c->slot = wk_crc32_ieee(place) % c->reader->info.slot_count;
     c->end_slot = c->slot + 1;
     if (!c->reader->has_slot[c->slot])
         return wk_refuse(WKIM_ENOTFOUND, "the id belongs to slot %u, which this node does not hold",

@@ -10,6 +10,8 @@
 #include "node/peers/clock.h"
 #include "node/node.h"
 #include "node/send/send_rules.h"
+#include "node/service/threads.h"
+#include "proto/thread_id.h"
 
 static int message_make_msg_no(const struct wkim_node *n, char out[34])
 {
@@ -106,7 +108,11 @@ static int message_put_receivers(const wkim_send *s, struct wk_buf *out)
  * be any text. */
 static bool message_may_speak(const wkim_send *s)
 {
-    return (s->channel_type != WKIM_CHANNEL_PERSON && s->channel_type != WKIM_CHANNEL_AGENT) ||
+    struct wk_thread_id thread;
+    const bool is_thread = wk_thread_id_read(&thread, s->channel_type, s->channel_id);
+    const uint8_t type = is_thread ? thread.parent_type : s->channel_type;
+
+    return (type != WKIM_CHANNEL_PERSON && type != WKIM_CHANNEL_AGENT) ||
            wk_slice_blank(s->from_uid) || wkim_uid_check(s->from_uid) == WKIM_ID_FINE;
 }
 
@@ -138,6 +144,19 @@ int wk_message_check_enforced(const wkim_send *s)
     return WKIM_OK;
 }
 
+int wk_thread_check_send(wkim_node *n, const wkim_send *s)
+{
+    struct wk_thread_id thread;
+
+    if (!wk_thread_id_read(&thread, s->channel_type, s->channel_id))
+        return WKIM_OK;
+    if (s->flags & WKIM_FLAG_SYNC_ONCE)
+        return wk_refuse(WKIM_EINVAL, "a thread takes no commands: leave out sync_once");
+    if (wk_thread_is_of_others(&thread, s->from_uid))
+        return wk_refuse(WKIM_EINVAL, "from_uid takes no part in the direct chat of this thread");
+    return wk_thread_check_level(n, s->channel_type, s->channel_id);
+}
+
 static int message_check_send(const wkim_send *s, struct wkim_node *n)
 {
     bool list = s->n_subscribers != 0;
@@ -167,6 +186,8 @@ static int message_check_send(const wkim_send *s, struct wkim_node *n)
         rc = wk_api_check_uids("subscribers", s->subscribers, s->n_subscribers);
     if (rc == WKIM_OK)
         rc = wk_message_check_enforced(s);
+    if (rc == WKIM_OK)
+        rc = wk_thread_check_send(n, s);
     return rc == WKIM_OK && !list ? message_check_names(n, s) : rc;
 }
 
@@ -267,7 +288,8 @@ int wk_message_call(struct wk_api_call **out, struct wkim_node *n, wkim_send s, 
                                                 (s.n_subscribers ? IM_SEND_LIST : 0) |
                                                 (s.device_id.n ? IM_SEND_DEVICE : 0)),
                               .uids = wk_buf_slice(&uids),
-                              .device_id = s.device_id };
+                              .device_id = s.device_id,
+                              .in_thread = wk_is_thread(type, r.channel_id) };
     if (rc == WKIM_OK) {
         im_send_encode(&in, &h, &r);
         wk_buf_u64(&text, (uint64_t)r.message_id);

@@ -1,8 +1,10 @@
 #include "node/send/send_rules.h"
 
 #include "base/hash.h"
+#include "base/level.h"
 #include "im/client.h"
 #include "node/admit.h"
+#include "proto/thread_id.h"
 #include "proto/topic.h"
 
 #define WAIT_US 1000000 /* senders may overdraw their bucket so far, and then wait for it */
@@ -17,6 +19,19 @@ uint8_t wk_send_read_flag(uint8_t flags, wkim_slice topic)
     return has_unread && keeps ? WKIM_FLAG_KEEP_UNREAD : 0;
 }
 
+static enum im_refusal rules_of_thread(const struct wkim_node *n, const struct wk_record *r)
+{
+    struct wk_thread_id thread;
+
+    if (!wk_thread_id_read(&thread, r->channel_type, r->channel_id))
+        return IM_PERMITTED;
+    if (wkim_node_level(n) < WK_LEVEL_10)
+        return IM_REFUSED_THREAD_LEVEL;
+    if (wk_thread_is_of_others(&thread, r->from_uid))
+        return IM_REFUSED_THREAD_ID;
+    return r->flags & WKIM_FLAG_SYNC_ONCE ? IM_REFUSED_THREAD_COMMAND : IM_PERMITTED;
+}
+
 enum im_refusal wk_send_rules(const struct wk_node_shard *ns, const struct wk_record *r)
 {
     struct im *im = ns->node->im;
@@ -28,7 +43,8 @@ enum im_refusal wk_send_rules(const struct wk_node_shard *ns, const struct wk_re
         return IM_REFUSED_CHANNEL_NAME;
     if (r->payload.n > ns->node->set.payload_max)
         return IM_REFUSED_PAYLOAD_LONG;
-    return im_client_may(im, ns->shard->index, r);
+    const enum im_refusal why = rules_of_thread(ns->node, r);
+    return why == IM_PERMITTED ? im_client_may(im, ns->shard->index, r) : why;
 }
 
 uint32_t wk_send_stages(const struct wkim_node *n, const struct wk_record *r)

@@ -16,6 +16,7 @@
 #include "im/charge.h"
 #include "im/group_requests.h"
 #include "im/history_requests.h"
+#include "im/parent.h"
 #include "im/relation.h"
 #include "im/state_requests.h"
 #include "im/update/update.h"
@@ -180,8 +181,12 @@ static void checks_ask_user(struct checks *x, const struct wk_channel_key *conve
     struct wk_buf in = WK_BUF_INIT;
 
     im_user_check_encode(&in, &x->check);
-    if (conversation)
-        im_channel_key_encode(&in, conversation->type, conversation->id);
+    if (conversation) {
+        struct wk_thread_id room;
+        const struct wk_channel_key chat = im_parent_key(conversation, &room);
+
+        im_channel_key_encode(&in, chat.type, chat.id);
+    }
     checks_ask(x, &x->user, IM_USER_CHECK, wk_cluster_slot_of(x->node->cluster, x->check.uid),
                wk_blob_take(&in), checks_on_facts);
 }
@@ -288,7 +293,7 @@ static void checks_conclude_reaction(struct checks *x)
 
 static uint32_t checks_slot_of(const struct checks *x, const struct wk_channel_key *key)
 {
-    return wk_cluster_slot_of(x->node->cluster, im_key_id(key).base);
+    return im_channel_slot(x->node->cluster, key->type, key->id);
 }
 
 static void checks_ask_position(struct checks *x)

@@ -90,6 +90,20 @@ struct Reminder : detail::Growing {
     std::string id{};              // It is the same whenever this reminder arrives again.
 };
 
+// An item of user.session.status: a connection that has opened or closed.
+struct SessionStatus : detail::Growing {
+    std::string uid, device_id;
+    uint8_t device_flag = 0;
+    uint64_t session_id = 0, node_id = 0;
+    bool online = false;
+    uint64_t device_count = 0, total_count = 0; // the user's connections afterwards
+    std::string close_reason;
+    uint8_t reason_code = 0; // This and `reason` are of its DISCONNECT.
+    std::string reason;
+    uint64_t timestamp_ms = 0;
+};
+
+using SessionStatusHook = std::function<void(std::vector<SessionStatus>, HookAck)>;
 using ReminderHook = std::function<void(std::vector<Reminder>, HookAck)>;
 using StreamEndHook = std::function<void(std::vector<StreamEnd>, HookAck)>;
 using ReportHook = std::function<void(std::vector<MessageReport>, HookAck)>;
@@ -208,6 +222,23 @@ inline Reminder reminder(Json j)
             j["id"].text()};
 }
 
+inline SessionStatus session_status(Json j)
+{
+    return {{},
+            j["uid"].text(),
+            j["device_id"].text(),
+            j["device_flag"].number<uint8_t>(),
+            j["session_id"].number(),
+            j["node_id"].number(),
+            j["online"].is_true(),
+            j["device_online_count"].number(),
+            j["total_online_count"].number(),
+            j["close_reason"].text(),
+            j["reason_code"].number<uint8_t>(),
+            j["reason"].text(),
+            j["timestamp_ms"].number()};
+}
+
 inline void run_hook(const Hooks &hooks, LateHooks &late, Reply reply,
                      std::shared_ptr<wkim_node> node)
 {
@@ -226,7 +257,7 @@ inline void run_hook(const Hooks &hooks, LateHooks &late, Reply reply,
     } else if (event == "msg.offline" && hooks.offline) {
         hooks.offline(hook_message(body), each_item(body["to_uids"], &Json::text), std::move(ack));
     } else if (event == "msg.push" || event == "msg.report" || event == "group.change" ||
-               event == "msg.stream" || event == "msg.unread") {
+               event == "msg.stream" || event == "msg.unread" || event == "user.session.status") {
         if (const auto hook = late[event]) // a copy: it may replace itself
             hook(body, std::move(ack));
     } else if (event == "msg.notify" && hooks.stored) {

@@ -205,8 +205,8 @@ public:
         };
         return Done{};
     }
-    // Likewise. The key webhook.inProcessEvents must list msg.report, group.change, msg.stream or
-    // msg.unread.
+    // Likewise. The key webhook.inProcessEvents must list msg.report, group.change, msg.stream,
+    // msg.unread or user.session.status.
     Result<> on_report(ReportHook hook)
     {
         return on_batch("msg.report", std::move(hook), MessageReport::from_json);
@@ -222,6 +222,10 @@ public:
     Result<> on_unread(ReminderHook hook)
     {
         return on_batch("msg.unread", std::move(hook), detail::reminder);
+    }
+    Result<> on_session_status(SessionStatusHook hook)
+    {
+        return on_batch("user.session.status", std::move(hook), detail::session_status);
     }
     // Each replaces the function before it.
     void on_message(std::invocable<Message> auto f) // stored from now on, the program's own too

@@ -107,7 +107,7 @@ func (d *dispatcher) handle(ctx context.Context, reply *C.wkim_reply, r hookRequ
 		if r.event == pushEvent && !r.givenUp {
 			return d.handlePush(ctx, r.body)
 		}
-		if slices.Contains([]string{reportEvent, groupEvent, streamEvent, unreadEvent}, r.event) && !r.givenUp {
+		if slices.Contains([]string{reportEvent, groupEvent, streamEvent, unreadEvent, sessionEvent}, r.event) && !r.givenUp {
 			return d.handleBatch(ctx, r)
 		}
 		if !r.question {

@@ -15,6 +15,7 @@ const (
 	groupEvent    = "group.change"
 	streamEvent   = "msg.stream"
 	unreadEvent   = "msg.unread"
+	sessionEvent  = "user.session.status"
 )
 
 // GroupEvent is an item of group.change. The fields from Ban on belong to single actions.
@@ -118,6 +119,28 @@ func (n *Node) OnUnread(handler func(context.Context, []Reminder) error) error {
 	})
 }
 
+// SessionStatus is an item of user.session.status: a connection that has opened or closed.
+type SessionStatus struct {
+	_           struct{} // fields may be added
+	UID         string   `json:"uid"`
+	DeviceFlag  uint8    `json:"device_flag"`
+	DeviceID    string   `json:"device_id"`
+	SessionID   uint64   `json:"session_id"`
+	NodeID      NodeID   `json:"node_id"`
+	Online      bool     `json:"online"`
+	DeviceCount int      `json:"device_online_count"` // the user's connections with this flag afterwards
+	TotalCount  int      `json:"total_online_count"`
+	CloseReason string   `json:"close_reason"`
+	ReasonCode  uint8    `json:"reason_code"` // This and Reason are of its DISCONNECT.
+	Reason      string   `json:"reason"`
+	TimestampMs uint64   `json:"timestamp_ms"`
+}
+
+// OnSessionStatus is OnReport for the event user.session.status.
+func (n *Node) OnSessionStatus(handler func(context.Context, []SessionStatus) error) error {
+	return onBatch(n, sessionEvent, handler)
+}
+
 type batchHandler func(ctx context.Context, body []byte) error
 
 func onBatch[T any](n *Node, event string, handler func(context.Context, []T) error) error {
@@ -148,7 +171,7 @@ func (d *dispatcher) handleBatch(ctx context.Context, r hookRequest) error {
 	handler := d.listed[r.event]
 	d.mu.Unlock()
 	if handler == nil {
-		return errors.New("OnReport, OnGroupChange, OnStreamEnd or OnUnread has not been called yet")
+		return errors.New("OnReport, OnGroupChange, OnStreamEnd, OnUnread or OnSessionStatus has not been called yet")
 	}
 	return handler(ctx, r.body)
 }

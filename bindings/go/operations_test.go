@@ -4,6 +4,7 @@ import (
 	"context"
 	"fmt"
 	"io"
+	"net"
 	"net/http"
 	"net/http/httptest"
 	"sort"
@@ -98,4 +99,22 @@ func TestAHandlerGetsAReminder(t *testing.T) {
 	id := say(ctx, s.Node, "bob", wkim.Person("ann"), "hello").ID
 	r := receive(t, reminders)
 	same(t, []any{r.UID, r.Channel == wkim.Person("bob"), r.Unread, r.Messages[0].ID == id, len(r.ID)}, "[ann true 1 true 32]")
+}
+
+func TestADeviceSignsInAndOut(t *testing.T) {
+	options := serviceOptions(t, "webhook: {inProcessEvents: [user.session.status]}")
+	ctx, s := startService(t, options)
+	changes := make(chan wkim.SessionStatus, 9)
+	must(t, s.OnSessionStatus(func(_ context.Context, c []wkim.SessionStatus) error { changes <- c[0]; return nil }))
+	must(t, s.SetDeviceToken(ctx, wkim.DeviceToken{UID: "ann", DeviceID: "phone", Token: "secret"}))
+	same(t, ok(s.CheckDeviceToken(ctx, wkim.DeviceToken{UID: "ann", Token: "secret"})), "phone")
+	same(t, ok(s.SignIns(ctx, "ann"))[0].DeviceID, "phone")
+	client := ok(net.Dial("tcp", strings.TrimPrefix(options.Config["addr"], "tcp://")))
+	defer client.Close()
+	ok(client.Write([]byte(`{"id":"1","method":"connect","params":{"uid":"ann","token":"secret","deviceId":"phone"}}`)))
+	same(t, receive(t, changes).SessionID, ok(s.Sessions(ctx, "ann"))[0].ID)
+	same(t, s.SignOut(ctx, wkim.SignOut{UID: "ann"}) != nil, true)
+	must(t, s.SignOut(ctx, wkim.SignOut{UID: "ann", DeviceID: "phone", Reason: "lost"}))
+	same(t, receive(t, changes).Reason, "lost")
+	same(t, len(ok(s.SignIns(ctx, "ann"))), 0)
 }

@@ -49,13 +49,14 @@ reference in English and Chinese at `/docs`, and as OpenAPI at `/docs/openapi.js
 CLIENT = """
 # Client API reference
 
-An app calls these routes on `clientApi.addr`, with the token of its user. Bodies are JSON. Each request has three headers:
+An app calls these routes on `clientApi.addr`, with the token of its user. Bodies are JSON. Each request has these headers:
 
 | Header | Value |
 |---|---|
 | `Authorization` | `Bearer` and the token with which the user connects |
 | `X-WK-Uid` | The user's id, percent-encoded |
 | `X-WK-Device-Flag` | The kind of device: 0 for an app, 1 for the web, 2 for a desktop |
+| `X-WK-Device-Id` | Optional: the [device's id](../features/devices.md#which-device-a-client-is), percent-encoded |
 
 Most routes have the same request and response as on the [HTTP API](routes.md), so their names below link to that page.
 Read it with these differences in mind:

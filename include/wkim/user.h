@@ -48,12 +48,20 @@ typedef struct wkim_device {
     wkim_slice uid;
     uint8_t device_flag; /* enum wkim_device_flag */
     uint8_t reserved[7];
+    wkim_slice device_id;
+    /* These two are of a connection in wkim_user_online.  The session is its conn_id. */
+    uint64_t session_id, node_id;
+    /* The others are of wkim_device_list (device.h). */
+    uint64_t signed_in_ms; /* Unix time, or 0.  While it is offline, it may lag by a day. */
+    uint32_t connections;
+    uint32_t own_token; /* 1: a registered token or a JWT names it, so it is listed while offline */
 } wkim_device;
 WKIM_API const wkim_device *wkim_reply_device(const wkim_reply *r, size_t i);
 /* Devices (app, web, pc) that were ever given a token, also those that quit.  None: nobody was ever
  * let in by this name. */
 WKIM_API int wkim_user_devices(wkim_node *n, wkim_slice uid, wkim_queue *q, uint64_t tag);
-/* A device per live connection, in the order of uids. */
+/* A device per live connection, in the order of uids.  A cluster below feature level 10 gives no
+ * device_id and no node_id. */
 WKIM_API int wkim_user_online(wkim_node *n, const wkim_slice *uids, size_t n_uids, wkim_queue *q,
                               uint64_t tag);
 WKIM_API int wkim_user_system_change(wkim_node *n, int add, const wkim_slice *uids, size_t n_uids,

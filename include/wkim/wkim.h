@@ -28,6 +28,7 @@
 #include <wkim/file.h>
 #include <wkim/profile.h>
 #include <wkim/user.h>
+#include <wkim/device.h>
 #include <wkim/conversation.h>
 #include <wkim/directory.h>
 #include <wkim/feed.h>

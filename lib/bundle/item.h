@@ -63,6 +63,8 @@ struct wk_item {
     bool activated, all_devices, pinned, sandbox;
     int64_t mute_until;
     uint64_t state_ms;
+    bool barred, unlisted; /* revocation: enum im_device_state */
+    wkim_slice token_sha256, made_by;
     wkim_slice extra, device_id, provider, fid, endpoint, p256dh, auth;
     uint8_t keep_set;      /* enum wk_keep_bits of the store */
     uint32_t expire_s, client_seq, slow_mode;

@@ -103,7 +103,7 @@ uint64_t wk_reply_json_range(struct wk_jsonbuf *b, uint64_t start, uint64_t end,
     return wkim_reply_message(r, limit.descending ? first : n - 1)->message_seq;
 }
 
-void wk_reply_json_devices(struct wk_jsonbuf *b, const wkim_reply *r, const char *more)
+void wk_reply_json_devices(struct wk_jsonbuf *b, const wkim_reply *r, enum wk_device_detail detail)
 {
     wk_jsonbuf_char(b, '[');
     for (size_t i = 0; i < wkim_reply_count(r); i++) {
@@ -112,7 +112,16 @@ void wk_reply_json_devices(struct wk_jsonbuf *b, const wkim_reply *r, const char
         wk_jsonbuf_lit(b, "{\"uid\":");
         wk_jsonbuf_str(b, d->uid);
         wk_jsonbuf_lit_u64(b, ",\"device_flag\":", d->device_flag);
-        wk_jsonbuf_lit(b, more);
+        if (detail >= WK_DEVICE_ONLINE)
+            wk_jsonbuf_lit(b, ",\"online\":1");
+        if (detail >= WK_DEVICE_SESSION && d->node_id) {
+            wk_jsonbuf_lit(b, ",\"device_id\":");
+            wk_jsonbuf_str(b, d->device_id);
+        }
+        if (detail >= WK_DEVICE_SESSION)
+            wk_jsonbuf_lit_u64(b, ",\"session_id\":", d->session_id);
+        if (detail >= WK_DEVICE_NODE && d->node_id)
+            wk_jsonbuf_lit_u64(b, ",\"node_id\":", d->node_id);
         wk_jsonbuf_lit(b, "},");
     }
     wk_jsonbuf_chop(b, ',');

@@ -31,8 +31,9 @@ typedef void wk_extras_fn(struct wk_jsonbuf *b, const wkim_reply *r, size_t i,
  * empty, is the user from whose side those name their channel. */
 void wk_reply_json_conversations(struct wk_jsonbuf *b, const wkim_reply *r,
                                  const struct wk_req *req, wkim_slice uid, wk_extras_fn *extras);
-/* All devices of the answer as an array of objects; `more` is the text of further members. */
-void wk_reply_json_devices(struct wk_jsonbuf *b, const wkim_reply *r, const char *more);
+/* All devices of the answer as an array of objects.  Each detail includes those before it. */
+enum wk_device_detail { WK_DEVICE_FLAG, WK_DEVICE_ONLINE, WK_DEVICE_SESSION, WK_DEVICE_NODE };
+void wk_reply_json_devices(struct wk_jsonbuf *b, const wkim_reply *r, enum wk_device_detail detail);
 
 /* The JSON rows of an answer, as an array.  Owned: json_decref; NULL when the answer
  * has no rows, or without memory. */

@@ -68,6 +68,7 @@ struct wk_req {
     const char *actor;          /* for the audit log; NULL: nothing is recorded */
     wkim_slice user;            /* the caller on the client port; empty elsewhere */
     uint8_t device_flag;        /* of that caller */
+    wkim_slice device_id;       /* as that caller or, after a full check, the token names it */
     struct wk_attempt *attempt; /* until that caller's token has passed (client/short_path.c) */
     bool paid;                  /* that caller's rate has been charged for this request */
     uint8_t audit;              /* enum wk_audit_mode */

@@ -25,7 +25,8 @@ IM_REQUEST(im_conv_hidden, IM_CONV_HIDDEN_FIELDS)
 #define IM_MEMBERS_AS_FIELDS(X) X(key, key) X(uid, uid) X(str, after) X(u32, limit)
 IM_REQUEST(im_members_as, IM_MEMBERS_AS_FIELDS)
 
-#define IM_TOKEN_CHECK_FIELDS(X) X(uid, uid) X(u8, device_flag) X(str, token)
+/* device_id, from level 10: the device that the client says it is. */
+#define IM_TOKEN_CHECK_FIELDS(X) X(uid, uid) X(u8, device_flag) X(tag1_str, device_id) X(str, token)
 IM_REQUEST(im_token_check, IM_TOKEN_CHECK_FIELDS)
 
 #define IM_WITH_TOKEN_FIELDS(X) IM_TOKEN_CHECK_FIELDS(X) X(u16, op) X(bytes, request)

@@ -180,7 +180,8 @@ struct im_login {
     bool heard;               /* its node names it (im_logins_heard) */
     bool missed;              /* it lacks a message: it is closed, and gets nothing newer */
     uint16_t device_len;
-    uint8_t device[];         /* id */
+    uint8_t claim_len;        /* 0, unless its JWT names another device */
+    uint8_t device[];         /* id, and then that claim */
 };
 static inline wkim_slice im_login_device(const struct im_login *l)
 {
@@ -429,6 +430,7 @@ struct im {
     bool alone;  /* there can be no other nodes: nothing is kept, asked or confirmed for them */
     _Atomic uint64_t event_streams, event_bytes; /* in memory */
     _Atomic bool malformed_logged[IM_OPS]; /* machine/machine.c */
+    _Atomic bool session_level_logged;     /* user/status.c */
     _Atomic uint64_t event_unsaved; /* slots with deltas that are not in the log yet */
     _Atomic uint64_t source_waiting, source_refused, source_lost;
     _Atomic uint32_t questions[WK_CLASSES];      /* put to the data source, under a quota */

@@ -107,6 +107,16 @@ static wkim_slice pending_status_uid(wkim_slice text)
     return text;
 }
 
+/* An item of user.session.status begins with the uid, as a JSON string.  That decides the class as
+ * well as the uid itself, because only its end counts. */
+static wkim_slice pending_session_uid(wkim_slice json)
+{
+    static const char next[] = "\",\"device_flag\":";
+    const uint8_t *end = json.n ? memmem(json.p, json.n, next, sizeof(next) - 1) : NULL;
+
+    return wk_slice(json.p, end ? (size_t)(end - json.p) : 0);
+}
+
 static enum wk_class pending_class(const struct im *im, enum im_pending what, wkim_slice value)
 {
     struct wk_cursor c = wk_cursor(value);
@@ -120,6 +130,13 @@ static enum wk_class pending_class(const struct im *im, enum im_pending what, wk
 
         (void)im_queued_text_take(&status, &c);
         return im_quota_of(im, pending_status_uid(status.text))->cls;
+    }
+    if (what == IM_PENDING_SESSION) {
+        struct im_queued_text session;
+
+        (void)im_queued_text_take(&session, &c);
+        return im_is_visitor(im, pending_session_uid(session.text)) ? WK_CLASS_VISITOR
+                                                                    : WK_CLASS_USER;
     }
     if (!pending_is_message(what) && what != IM_PENDING_PUSH && what != IM_PENDING_UNREAD)
         return WK_CLASS_USER;

@@ -5,9 +5,11 @@
 #include "im/request.h"
 
 /* clang-format off */
-/* Also the stored form: a row of IM_TABLE_PUSH is a sequence of these, oldest first. */
+/* Also the stored form: a row of IM_TABLE_PUSH is a sequence of these, oldest first.
+ * made_by, from level 10: the device that has registered itself under another id. */
 #define IM_REGISTRATION_FIELDS(X) \
     X(uid, uid) X(str, device_id) X(u64, registered_ms) X(u8, device_flag) X(flag, sandbox) \
+    X(tag1_str, made_by) \
     X(str, provider) X(str, token) X(str, fid) X(str, endpoint) X(str, p256dh) X(str, auth)
 IM_REQUEST(im_registration, IM_REGISTRATION_FIELDS)
 /* Initializes the members that it shares with wkim_push_device and wk_item. */

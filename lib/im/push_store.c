@@ -1,5 +1,6 @@
 #include "im/push_store.h"
 #include "crypto/crypto.h"
+#include "im/device_rows.h"
 #include "im/outbox.h"
 #include "im/push_requests.h"
 
@@ -155,6 +156,8 @@ struct edit {
     wkim_slice uid, device_id, digest;
     bool all, by_flag;
     int device_flag;
+    wkim_slice only_device;      /* It narrows `all` and by_flag, unless it is empty. */
+    wkim_slice spared;           /* a row of IM_TABLE_DEVICES, whose sign-ins those two spare */
     uint64_t until_ms;
     struct wk_cursor spellings;  /* of the token of `add` */
     struct im_registration *add; /* may be NULL */
@@ -172,13 +175,26 @@ static bool push_is_spelling(const struct edit *e, const struct im_registration 
     return false;
 }
 
+static bool push_is_signed_out(const struct edit *e, const struct im_registration *d)
+{
+    const wkim_slice named = im_device_of(d->device_id);
+
+    if (!e->all && !(e->by_flag && d->device_flag == e->device_flag))
+        return false;
+    if (e->only_device.n)
+        return wk_slice_eq(named, e->only_device) || wk_slice_eq(d->made_by, e->only_device);
+    const struct im_device_facts by_id = im_device_facts_of(e->spared, d->device_flag, named);
+    const struct im_device_facts maker = im_device_facts_of(e->spared, d->device_flag, d->made_by);
+    return !im_device_is_signed_in(&by_id) && !im_device_is_signed_in(&maker);
+}
+
 static bool push_matches(const struct edit *e, const struct im_registration *d)
 {
     uint8_t digest[DIGEST_BYTES];
 
     return d->registered_ms <= e->until_ms &&
-           (e->all || (e->by_flag && d->device_flag == e->device_flag) ||
-            wk_slice_eq(d->device_id, e->device_id) || push_is_spelling(e, d) ||
+           (push_is_signed_out(e, d) || wk_slice_eq(d->device_id, e->device_id) ||
+            push_is_spelling(e, d) ||
             (e->digest.n && wk_slice_eq(push_digest(digest, d), e->digest)));
 }
 
@@ -241,13 +257,35 @@ int im_push_store_add(struct im_push_store *r, wkim_slice registration)
                                         .add = &d });
 }
 
-int im_push_store_sign_out(struct im_push_store *r, wkim_slice uid, int device_flag)
+int im_push_store_end_device(struct im_push_store *r, wkim_slice uid, int device_flag,
+                             wkim_slice device)
 {
     return push_edit(r, &(struct edit){ .uid = uid,
                                         .all = device_flag == -1,
                                         .by_flag = true,
                                         .device_flag = device_flag,
+                                        .only_device = device,
                                         .until_ms = UINT64_MAX });
+}
+
+int im_push_store_sign_out(struct im_push_store *r, wkim_slice uid, int device_flag)
+{
+    return im_push_store_end_device(r, uid, device_flag, WK_LIT(""));
+}
+
+int im_push_store_end_shared(struct im_push_store *r, wkim_slice uid, int device_flag)
+{
+    struct wk_buf devices = WK_BUF_INIT;
+    int rc = im_row_get(r->is, IM_TABLE_DEVICES, uid, &devices);
+
+    if (rc == WKIM_OK)
+        rc = push_edit(r, &(struct edit){ .uid = uid,
+                                          .by_flag = true,
+                                          .device_flag = device_flag,
+                                          .spared = wk_buf_slice(&devices),
+                                          .until_ms = UINT64_MAX });
+    wk_buf_fini(&devices);
+    return rc;
 }
 
 int im_push_register_apply(struct im_slot *is, struct wk_txn *txn, const struct im_command *cmd)

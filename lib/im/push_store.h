@@ -19,6 +19,11 @@ int im_push_store_effects(struct im_push_store *r, wkim_slice part);
 int im_push_store_end(struct im_push_store *r, const struct im_command *cmd, int rc);
 /* Removes the registrations of a device flag, or with -1 all of them. */
 int im_push_store_sign_out(struct im_push_store *r, wkim_slice uid, int device_flag);
+/* The same, but devices that have a sign-in of their own keep theirs. */
+int im_push_store_end_shared(struct im_push_store *r, wkim_slice uid, int device_flag);
+/* Removes those that have the device's id, or that it has made.  The flag may be -1. */
+int im_push_store_end_device(struct im_push_store *r, wkim_slice uid, int device_flag,
+                             wkim_slice device);
 
 /* The news of a slot: the users who have lately got their first device or lost their last.  They
  * are kept in memory, from the first question on.  A mark is a position in them, and never 0. */

@@ -106,6 +106,24 @@ static bool clients_is_backdated(const json_t *claims)
     return wk_slice_ends_with(host, WK_LIT(".ciamlogin.com"));
 }
 
+/* Returns false if the claim is there, but cannot be the id of a device. */
+static bool clients_device(const json_t *claim, struct im_grant *out)
+{
+    wkim_slice id = wk_slice(json_string_value(claim), json_string_length(claim));
+    char digits[24];
+
+    if (!claim || json_is_null(claim) || (json_is_string(claim) && !id.n))
+        return true;
+    if (json_is_integer(claim)) {
+        (void)snprintf(digits, sizeof(digits), "%lld", (long long)json_integer_value(claim));
+        id = wk_str(digits);
+    }
+    if (!im_device_id_fits(id))
+        return false;
+    im_grant_set_device(out, id);
+    return true;
+}
+
 static enum im_refusal clients_check_claims(const struct clients *c, const struct wk_jwt *token,
                                             const struct im_credentials *login,
                                             struct im_grant *out)
@@ -123,6 +141,8 @@ static enum im_refusal clients_check_claims(const struct clients *c, const struc
         !clients_time(json_object_get(claims, "nbf"), &start_ms) ||
         (level && !clients_number_is(level, out->level)))
         return IM_REFUSED_JWT_CLAIMS;
+    if (!clients_device(json_object_get(claims, "device_id"), out))
+        return IM_REFUSED_JWT_DEVICE;
     if (!clients_uid_is(token, clients_claim(claims, c->uid_claim), login->uid) ||
         (flag && !clients_number_is(flag, login->device_flag)))
         return IM_REFUSED_JWT_SUBJECT;

@@ -456,6 +456,7 @@ enum wk_reply_layout {
     WK_REPLY_MEMBERS,
     WK_REPLY_DEVICES,
     WK_REPLY_ONLINE, /* devices with their place in the question */
+    WK_REPLY_DEVICE_ITEMS, /* the same, but the text of each is an im_device_item */
     WK_REPLY_CHANNELS,
     WK_REPLY_PLUGINS,
     WK_REPLY_STORE, /* wkim_record */

@@ -3,6 +3,7 @@
 #include <stdlib.h>
 #include <wkim/file.h>
 #include "im/answer.h"
+#include "im/device_rows.h"
 #include "im/state_requests.h"
 
 struct wkim_reply *wk_reply_new(int kind, uint64_t tag)
@@ -185,7 +186,24 @@ static void reply_make_device(void *item, const struct wk_reply_row *row)
 {
     *(wkim_device *)item = (wkim_device){ .size = sizeof(wkim_device),
                                           .uid = row->text,
-                                          .device_flag = (uint8_t)row->number[0] };
+                                          .device_flag = (uint8_t)row->number[0],
+                                          .session_id = (uint64_t)row->number[2] };
+}
+
+static void reply_make_device_item(void *item, const struct wk_reply_row *row)
+{
+    struct im_device_item d;
+
+    (void)im_device_item_decode(&d, row->text); /* Missing fields are 0. */
+    *(wkim_device *)item = (wkim_device){ .size = sizeof(wkim_device),
+                                          .uid = d.uid,
+                                          .device_flag = d.flag,
+                                          .device_id = d.id,
+                                          .session_id = im_conn_id(d.conn),
+                                          .node_id = im_conn_node(d.conn),
+                                          .signed_in_ms = d.signed_in_ms,
+                                          .connections = (uint32_t)d.connections,
+                                          .own_token = d.own_token };
 }
 
 static void reply_make_channel(void *item, const struct wk_reply_row *row)
@@ -231,6 +249,7 @@ static const struct reply_item {
     [WK_REPLY_MEMBERS] = { sizeof(wkim_member), 1, reply_make_member },
     [WK_REPLY_DEVICES] = { sizeof(wkim_device), 1, reply_make_device },
     [WK_REPLY_ONLINE] = { sizeof(wkim_device), 1, reply_make_device },
+    [WK_REPLY_DEVICE_ITEMS] = { sizeof(wkim_device), 1, reply_make_device_item },
     [WK_REPLY_CHANNELS] = { sizeof(wkim_channel_name), 1, reply_make_channel },
     [WK_REPLY_PLUGINS] = { sizeof(wkim_plugin), 2, reply_make_plugin },
     [WK_REPLY_STORE] = { sizeof(wkim_record), 3, reply_make_record },
@@ -255,7 +274,7 @@ static int reply_make_items(struct wkim_reply *r)
         return WKIM_OK;
     if (r->n_rows % how->rows)
         return WKIM_ECORRUPT;
-    if (r->layout == WK_REPLY_ONLINE)
+    if (r->layout == WK_REPLY_ONLINE || r->layout == WK_REPLY_DEVICE_ITEMS)
         qsort(r->rows, r->n_rows, sizeof(*r->rows), reply_by_position);
     const size_t n = r->n_rows / how->rows;
     char *items = wk_calloc(n, how->size);
@@ -392,7 +411,9 @@ const wkim_member *wkim_reply_member(const wkim_reply *r, size_t i)
 const wkim_device *wkim_reply_device(const wkim_reply *r, size_t i)
 {
     WK_REMOTE_PART(i);
-    return reply_item(r, i, reply_make_device);
+    const wkim_device *d = reply_item(r, i, reply_make_device);
+
+    return d ? d : reply_item(r, i, reply_make_device_item);
 }
 
 const wkim_channel_name *wkim_reply_channel(const wkim_reply *r, size_t i)

@@ -195,5 +195,5 @@ def check_routes(test, server):
     last = ["/message/update", "/message/revoke", "/conversations/clear", "/conversations/delete"]
     for method, path in [route for route in CHAT if route[1] not in last] + [("POST", path) for path in last]:
         answer = scene.insider.ok(path, method, **scene.body(path, ROOM))
-        if path not in ("/route", "/conversations/unread", *last) and answer != {"status": 200}:
+        if path not in ("/route", "/conversations/unread", "/device/list", *last) and answer != {"status": 200}:
             test.assertTrue(reveals(answer), (path, answer))

@@ -416,7 +416,7 @@ WAYS = {way.__name__.lower(): way for way in (Approach, Send, Reply, Batch, Typi
 NO_ROW = {
     "it reads":
         "/profiles /user/blocked /user/presence /user/onlinestatus /group/info /group/bans /group/mutes /messages /message "
-        "/group/preview /channel/thread/summaries "
+        "/group/preview /device/list /channel/thread/summaries "
         "/channel/messagesync /channel/messagesyncbatch /channel/messageupdates /channel/reads /message/reactions "
         "/message/eventsync /message/sync /file/links /file/list /file/get /push/devices /route/batch /plugins/wk.plugin.search/usersearch "
         "/conversation/sync /conversation/syncByChannels /conversation/syncMessages /conversation/channels "
@@ -424,7 +424,7 @@ NO_ROW = {
     "it changes only what the user sees":
         "/conversations/clearUnread /conversations/setUnread /conversations/delete /conversations/activate "
         "/conversations/settings /conversations/read /conversations/clear /message/syncack /push/register /push/unregister "
-        "/user/block /user/unblock /user/privacy /room/join /room/leave",
+        "/user/block /user/unblock /user/privacy /room/join /room/leave /device/quit",
     "others see its effect, but no content that the user has chosen":
         "/group/add /group/remove /group/unban /group/leave /group/member /group/settings /group/disband /channel/read "
         "/message/revoke /messages/retention",
@@ -448,7 +448,7 @@ STRANGERS = [("{}", kind) for kind in (*range(1, 13), 200)] + [("{}|shop", 3), (
 OWN_FIELDS = {"/message/event": {"message_id": 0, "payload": {"kind": "text", "delta": "hello"}},
               "/message/syncack": {"last_message_seq": 1}, "/group/settings": {"who_adds": "all"}, "/file/links": {"file_ids": []},
               "/push/register": {"device_id": "d", "provider": "fcm", "token": "t"}, "/push/unregister": {"device_id": "d"},
-              "/channel/thread/summaries": {"root_message_ids": ["1"]}}
+              "/channel/thread/summaries": {"root_message_ids": ["1"]}, "/device/quit": {"device_id": "d"}}
 
 
 def towards(stranger: str, message_id: int, code: str) -> dict[str, Any]:

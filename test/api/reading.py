@@ -37,6 +37,7 @@ SHORT = """
 /top/v1/snapshot /user/blocked /user/devices /user/onlinestatus /user/presence /user/send_ban /user/systemuids /varz /varz/setting
 /web /web/* /web/status /group/bans /manager/v1/channel/blocks /manager/v1/refusals /manager/v1/refusals/node
 /channel/thread/summaries
+/device/list /manager/v1/user/devices
 """.split()
 # Unless the method is GET, these change something, or may. They are never repeated.
 WRITES = """
@@ -44,7 +45,7 @@ WRITES = """
 /channel/delete /channel/info /channel/read /channel/retention /channel/send_ban /channel/subscriber_add /channel/subscriber_remove
 /channel/subscriber_remove_all /channel/whitelist_add /channel/whitelist_remove /channel/whitelist_remove_all /channel/whitelist_set
 /cluster/* /cluster/backup /cluster/backup/stream /cluster/backup/stream/close /cluster/backup/stream/read /cluster/backup/stream/renew
-/cluster/backup/stream/files
+/cluster/backup/stream/files /device/quit
 /cluster/channels/:id/:type/migrate /cluster/channels/:id/:type/start /cluster/channels/:id/:type/stop /cluster/nodes/:id/leave
 /cluster/nodes/:id/remove /cluster/nodes/:id/stay /cluster/proceed /cluster/recover /cluster/replicas /cluster/slots/:id/election
 /cluster/slots/:id/leader /cluster/slots/:id/migrate /cluster/upgrade /cluster/verify /cluster/verify/merge /conn/kick /conn/remove

@@ -62,6 +62,7 @@ SUITES = [
     ("test_attachments", None, [], 300),
     ("test_file_dir", None, [], 300),
     ("test_shown", [], [], 300),
+    ("test_devices", ["OneNode"], [], 300),
     ("test_visibility", ["Coverage", "BesideTheTable", "LiveEvents"], [], 300),
     ("test_long_lists", None, [], 300),
     ("test_reminders", None, [], 300),

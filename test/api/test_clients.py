@@ -21,8 +21,8 @@ class Clients(srv.Running, unittest.TestCase):
         server = self.serve()
         bob, old = self.login(server, "bob"), self.login(server, "ann", device="d")
         new = self.login(server, "ann", device="d")
-        self.assertEqual(server.post("/user/onlinestatus", ["ann"])[1],
-                         [{"uid": "ann", "device_flag": 0, "online": 1}])
+        self.assertEqual([(row["uid"], row["device_flag"], row["online"]) for row in server.post("/user/onlinestatus", ["ann"])[1]],
+                         [("ann", 0, 1)])
         self.assertEqual(bob.say("ann", 1, "both")["reasonCode"], 1)
         self.assertEqual([c.wait("RECV")["plain"] for c in (old, new)], [b"both", b"both"])
         ack = old.say("bob", 1, "ghost")

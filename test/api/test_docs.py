@@ -272,7 +272,8 @@ class Docs(srv.Running, unittest.TestCase):
         hook = Endpoint(respond)
         self.addCleanup(hook.close)
         self.server = self.serve({"mode": "debug", "push": {"httpAddr": hook.url, "badge": True}, "webhook": {
-            "focusEvents": ["msg.notify", "msg.offline", "user.onlinestatus", "group.change", "msg.report", "msg.stream", "msg.unread"],
+            "focusEvents": ["msg.notify", "msg.offline", "user.onlinestatus", "group.change", "msg.report", "msg.stream", "msg.unread",
+                            "user.session.status"],
             "unreadAfter": "1s",
             "httpAddr": hook.url, "before_send": {"enabled": True, "http_addr": hook.url, "timeout": "30s"}}})
         spec = self.ok("GET", "/docs/openapi.json")

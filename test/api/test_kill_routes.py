@@ -30,7 +30,7 @@ KEEPS_NOTHING = {
     "/conversation/channels", "/conversation/syncMessages", "/conversation/list", "/conversation/retry",
     "/channel/messageupdates", "/message/reactions", "/channel/reads", "/file/get", "/file/links", "/file/list",
     "/conversations/unread", "/push/devices", "/profiles", "/user/blocked", "/user/presence", "/group/info",
-    "/group/bans", "/group/mutes", "/group/preview", "/channel/thread/summaries", "/room/join", "/room/leave",
+    "/group/bans", "/group/mutes", "/group/preview", "/channel/thread/summaries", "/device/list", "/room/join", "/room/leave",
     "/store/get", "/store/scan", "/manager/login", "/conn/kick", "/conn/remove", "/tag/remove", "/user/systemuids_add_to_cache",
     "/user/systemuids_remove_from_cache", "/cluster/*", "/plugins/*",
     "/plugins/wk.plugin.search/usersearch", "/plugins/wk.plugin.search/search",

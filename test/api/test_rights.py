@@ -37,7 +37,8 @@ ROWS = {**dict.fromkeys(REFUSED + MEMBERS_ONLY, "refused"), **dict.fromkeys(LEFT
 NO_ROW = {
     "it names no channel that exists, or touches only the user's own data":
         "/conversation/channels /conversations/delete /message/syncack /push/register /push/devices /push/unregister "
-        "/user/block /user/blocked /user/unblock /user/privacy /user/presence /group/create /group/leave /room/leave",
+        "/user/block /user/blocked /user/unblock /user/privacy /user/presence /group/create /group/leave /room/leave "
+        "/device/list",
     "a stranger has rights there, which test_invitations.py, test_rooms.py and test_publishing.py try":
         "/group/preview /group/join /room/join GET:/room/info /message/sendbatch",
     "the back-end or an operator acts, and the uid is its object or a filter":

@@ -214,7 +214,6 @@ class Rules(srv.Running, unittest.TestCase):
         self.refused("slow_mode is only for", "/channel/info", {**GROUP, "slow_mode": 5})
         self.refused("device_flag must be", "/user/device_quit", {"uid": "ann", "device_flag": 256})
         self.refused("include[0] must be one of: reactions,", "/channel/messagesync", {**GROUP, "login_uid": "a", "include": ["reaction"]})
-        self.refused("device_id is not supported", "/user/token", {"uid": "ann", "token": "t", "device_id": "phone"})
         self.refused("did you mean expire?", "/user/token", {"uid": "ann", "token": "t", "expires_in": 1})
 
     def test_nothing_in_the_text_of_a_body_is_dropped(self):
@@ -274,8 +273,7 @@ class Dialects(srv.Running, unittest.TestCase):
                 self.assertEqual(server.post("/group/create", {"name": "x", "tenant": 1})[0], 200)
             self.assertEqual(server.post("/channel/blacklist_set", GROUP)[0], 200)
             self.assertEqual(server.post("/channel/subscriber_add", GROUP)[1]["msg"], "订阅者不能为空！")
-            for path, body, field in [("/user/device_quit", {"uid": "ann", "session_id": 7}, "session_id"),
-                                      ("/channel/batch", {"channels": [{**GROUP, "member_specs": [{}]}]}, "channels[0].member_specs"),
+            for path, body, field in [("/channel/batch", {"channels": [{**GROUP, "member_specs": [{}]}]}, "channels[0].member_specs"),
                                       ("/group/disband", {"channel_id": "team", "loginUid": "eve"}, "loginUid"),
                                       ("/file/list", {**GROUP, "login_uid": None}, "login_uid")]:
                 self.assertEqual(server.post(path, body)[1]["field"], field)

@@ -82,7 +82,7 @@ notice     +    +         +         +       +            +            +        +
 NO_ROW = {
     "it shows people or settings, and nothing of a message":
         "/route /channel/subscribers /profiles /user/blocked /user/presence /group/info /group/bans /group/mutes "
-        "/group/preview /room/info /channel/reads message_updates.enable message_updates.ready channel_updated "
+        "/group/preview /device/list /room/info /channel/reads message_updates.enable message_updates.ready channel_updated "
         "message_updates.show message_updates.shown conversation_updated group_updated room_updated room_member room_left",
     "it is a write, whose answer has nothing of another message":
         "/profile/set /user/block /user/unblock /user/privacy /message/report /conversations/clearUnread "
@@ -90,7 +90,7 @@ NO_ROW = {
         "/group/create /group/add /group/remove /group/unban /group/leave /group/member /group/settings /group/invite "
         "/group/join /group/disband /room/join /room/leave /messages/retention /message/event /message/syncack "
         "/message/update /message/revoke /message/reaction /message/pin /channel/read /file/upload /push/register "
-        "/push/unregister",
+        "/push/unregister /device/quit",
     "test_thread_channels.py has its readers, because rooms have no thread channels": "/channel/thread/summaries",
     "it carries the routes, and test_socket_requests.py compares its answers with those of HTTP":
         "requests.ready request request.more response response.more",

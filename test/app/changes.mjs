@@ -143,7 +143,7 @@ const NO_MESSAGE_CHANGES = ['READ']; // of wkim_change_kind
 
 // Paths that alter and remove no message, on any port. A * stands for the rest of a path.
 const UNCHANGING = `
-  /cluster/* /conn/* /feed/* /file/* /manager/v1/file/* /plugin* /push/* /route/* /slot/* /store/* /tag/* /tmpchannel/* /conversation/*
+  /cluster/* /conn/* /device/* /feed/* /file/* /manager/v1/file/* /plugin* /push/* /route/* /slot/* /store/* /tag/* /tmpchannel/* /conversation/*
   /manager/login /manager/logout /manager/v1/backups /manager/v1/cluster/* /manager/v1/connections/* /manager/v1/nodes/*
   /manager/v1/slots/* /manager/v1/storage/scrub /manager/v1/webhooks/* /manager/v1/reports/dismiss /manager/v1/profile*
   /manager/v1/channel/flags /manager/v1/channel/members/* /manager/v1/message/reveal /manager/v1/user/ban

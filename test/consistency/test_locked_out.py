@@ -2,7 +2,6 @@
 import base64
 import contextlib
 import dataclasses
-import hmac
 import http.client
 import itertools
 import json
@@ -21,7 +20,7 @@ import client_api
 import wkproto
 from access import SEARCH
 from pushed import Pushed
-from test_jwt import SECRET, base64url
+from signed import new_jwt
 
 LONG = bool(os.environ.get("LONG"))
 ROUNDS = int(os.environ.get("ROUNDS", "16" if LONG else "2"))
@@ -29,6 +28,7 @@ SEED = int(os.environ.get("SEED") or (time.time() if LONG else 1))
 WITHOUT = os.environ.get("WITHOUT", "").split()
 USERS, GROUPS, FLAGS = ["ann", "ben", "cat", "dan", "eve"], ["red", "blue"], (0, 1, 2)
 DEVICES_MAX = 3     # of a uid, that keep trying; signed-out ones count too
+REGISTRATIONS_MAX = 10
 OPTIONS = {"managerToken": TOKEN, "tokenAuthOn": True, "search": {"on": True}, "cluster": {"slotCount": 4},
            "clientApi": {"requestsPerSecond": 0}}
 UNREACHABLE = OSError, http.client.HTTPException
@@ -67,9 +67,11 @@ class Device:
     name: str       # its device id and its push token
     token: str
     is_jwt: bool    # which has no claim for the flag
+    is_own: bool    # The token names the device.
     signed_in: bool = True
     token_holds: bool = True
     client: wkproto.Client | None = None
+    may_be_kicked: bool = False     # on its present connection
     may_get: set[str] = dataclasses.field(default_factory=set)      # the words that its present connection may bring
     may_be_told: set[str] = dataclasses.field(default_factory=set)  # the same for notifications, which need no token
 
@@ -98,10 +100,12 @@ class Model:
                 device.may_be_told |= self.words(device.uid)
             if self.may_call(device):
                 device.may_get |= self.words(device.uid)
+            device.may_be_kicked |= not device.signed_in or device.uid in self.banned
 
     def note_connection(self, device: Device) -> None:
         """A new connection inherits nothing from the last one."""
         device.may_get = self.words(device.uid) if self.may_call(device) else set()
+        device.may_be_kicked = False
 
     def sign_out(self, uid: str, flag: int | None) -> None:
         for device in (d for d in self.devices if d.uid == uid):
@@ -144,12 +148,6 @@ def reads(uid: str) -> list[Request]:
             ("/message/sync", {"limit": 100}), (SEARCH, {"payload": {"content": "all"}, "limit": 100})]
 
 
-def new_jwt(uid: str) -> str:
-    claims = {"sub": uid, "iat": time.time(), "exp": int(time.time()) + 86400}
-    signed = ".".join(base64url(json.dumps(part).encode()) for part in ({"alg": "HS256", "typ": "JWT"}, claims))
-    return signed + "." + base64url(hmac.digest(SECRET.encode(), signed.encode(), "sha256"))
-
-
 class LockedOut(unittest.TestCase):
     def setUp(self) -> None:
         self.random, self.model, self.counter = random.Random(SEED), Model(), itertools.count(1)
@@ -158,6 +156,7 @@ class LockedOut(unittest.TestCase):
         self.tokens: dict[tuple[str, int], str] = {}
         self.last_seq: dict[tuple[str, bool], int] = {}
         self.outlets: set[str] = set()          # those that have shown something
+        self.signed_out: set[tuple[bool, bool]] = set()     # is_jwt and is_own of the devices that were signed out alone
         self.pushed, self.pushes_checked = Pushed(self), 0
         self.cluster = Cluster({**OPTIONS, "push": {"httpAddr": self.pushed.url}}, token=TOKEN)
         self.addCleanup(self.cluster.close)
@@ -174,7 +173,7 @@ class LockedOut(unittest.TestCase):
             raise NotNow
         return self.random.choice(choices)
 
-    def call(self, path: str, body: dict[str, Any] | None) -> tuple[int, Any]:
+    def call(self, path: str, body: dict[str, Any] | list[str] | None) -> tuple[int, Any]:
         """Repeats a request whose outcome is unknown, as a back-end must."""
         def answered() -> tuple[int, Any]:
             try:
@@ -253,18 +252,23 @@ class LockedOut(unittest.TestCase):
         return {uid}
 
     def sign_in(self, uid: str = "") -> set[str]:
-        uid, flag, is_jwt = uid or self.pick({*USERS} - self.model.banned), self.random.choice(FLAGS), self.random.random() < 0.5
-        if not is_jwt and (uid, flag) not in self.tokens:
+        """Mostly as a kind of device that the user has already."""
+        uid, is_jwt, is_own = uid or self.pick({*USERS} - self.model.banned), self.random.random() < 0.5, self.random.random() < 0.6
+        flag = self.random.choice([*FLAGS, *[d.flag for d in self.model.devices if d.uid == uid and d.signed_in] * 4])
+        name, token = f"{uid}-{next(self.counter)}", ""
+        if not is_jwt and is_own:
+            self.change("/user/token", uid=uid, token=(token := f"token of {name}"), device_flag=flag, device_id=name)
+        elif not is_jwt and (uid, flag) not in self.tokens:
             self.tokens[uid, flag] = f"token{next(self.counter)}"
             self.change("/user/token", uid=uid, token=self.tokens[uid, flag], device_flag=flag)
-        device = Device(uid, flag, f"{uid}-{next(self.counter)}", "" if is_jwt else self.tokens[uid, flag], is_jwt)
-        self.log.append(f"  {device.name} signs in with flag {flag}" + " and a JWT" * is_jwt)
+        device = Device(uid, flag, name, token if is_jwt or is_own else self.tokens[uid, flag], is_jwt, is_own)
+        self.log.append(f"  {device.name} signs in with flag {flag}" + " and a JWT" * is_jwt + " of its own" * is_own)
         self.model.devices.append(device)
         self.model.note_rights()
 
         def accepted() -> None:
             """A JWT from the millisecond of a sign-out is revoked too."""
-            device.token = new_jwt(uid) if is_jwt else device.token
+            device.token = new_jwt(sub=uid, **({"device_id": name} if is_own else {})) if is_jwt else device.token
             self.assertEqual(self.ask(device, flag, "/conversation/list", {})[0], 200)
         srv.eventually(accepted, 60)
         self.change("/push/register", uid=uid, device_id=device.name, device_flag=flag, provider="fcm", token=device.name)
@@ -277,6 +281,42 @@ class LockedOut(unittest.TestCase):
         self.model.sign_out(uid, named)
         self.tokens = {key: token for key, token in self.tokens.items() if key[0] != uid or named not in (None, key[1])}
         return {uid}
+
+    def pick_device(self, fits: Callable[[Device], bool]) -> Device:
+        """One that has another of its kind beside it, if there is any."""
+        present = [d for d in self.model.devices if d.signed_in]
+        paired = {d.name for d in present if fits(d) and any(o is not d and (o.uid, o.flag) == (d.uid, d.flag) for o in present)}
+        name = self.pick(paired or {d.name for d in present if fits(d)})
+        return next(d for d in present if d.name == name)
+
+    def await_end(self, device: Device) -> None:
+        self.assertTrue(not device.client or device.client.closed.wait(60), f"the connection of {device.name} stays open")
+
+    def sign_out_device(self) -> set[str]:
+        device = self.pick_device(lambda _: True)
+        if self.model.may_call(device) and device.flag != 2:
+            self.try_connecting(device, device.flag)
+        self.change("/user/device_quit", uid=device.uid, device_id=device.name, reason="lost",
+                    **self.random.choice([{"device_flag": device.flag}, {}]))
+        device.signed_in = device.token_holds = False
+        self.model.note_rights()
+        self.talk({device.uid})
+        self.check_device(device, connects=False)
+        self.await_end(device)
+        self.check_device(device, connects=True)
+        self.signed_out |= {(device.is_jwt, device.is_own)}
+        return {device.uid}
+
+    def end_session(self) -> set[str]:
+        device = self.pick_device(lambda d: self.model.may_call(d) and d.flag != 2)
+        self.try_connecting(device, device.flag)
+        sessions = [row["session_id"] for row in self.call("/user/onlinestatus", [device.uid])[1] if row["device_id"] == device.name]
+        if len(sessions) != 1:      # A killed node's connection counts for a while.
+            raise NotNow
+        device.may_be_kicked = True
+        self.change("/user/device_quit", uid=device.uid, session_id=sessions[0])
+        self.await_end(device)
+        return {device.uid}
 
     def erase(self) -> set[str]:
         """Somebody else gets the uid."""
@@ -316,7 +356,8 @@ class LockedOut(unittest.TestCase):
 
     def ask(self, device: Device, flag: int, path: str, body: dict[str, Any]) -> tuple[int, Any]:
         try:
-            status, answer = client_api.Caller(self.node(), device.uid, device.token, flag).call(path, body)
+            named = {} if device.is_own else {"X-WK-Device-Id": device.name}
+            status, answer = client_api.Caller(self.node(), device.uid, device.token, flag).call(path, body, headers=named)
         except UNREACHABLE:
             return 503, None
         return status, answer
@@ -327,17 +368,21 @@ class LockedOut(unittest.TestCase):
         self.check_connection(device)
         self.model.note_connection(device)
         with contextlib.suppress(OSError):
-            device.client = wkproto.Client(self.node().tcp, device.uid, flag=flag, device=device.name, token=device.token)
+            named = f"not {device.name}" if device.is_jwt and device.is_own else device.name     # The claim decides.
+            device.client = wkproto.Client(self.node().tcp, device.uid, flag=flag, device=named, token=device.token)
             self.addCleanup(device.client.close)
             answer = device.client.wait("CONNACK")
             if answer and answer["reasonCode"] == 1:
                 self.assertTrue(self.model.may_call(device), f"{device.name} has connected with flag {flag}")
             else:
                 device.client.close()
+                self.assertFalse(answer and answer["reasonCode"] == 2 and self.model.may_call(device), f"{device.name} was refused")
 
     def check_connection(self, device: Device) -> None:
         while device.client and (frame := device.client.wait("RECV", 0)):
             self.see("its connection", device.name, words_in(frame["payload"].decode()), device.may_get)
+        kicked = device.client and device.client.wait("DISCONNECT", 0)
+        self.assertTrue(not kicked or device.may_be_kicked, f"{device.name} was kicked: {kicked}")
 
     def check_deliveries(self) -> None:
         for device in self.model.devices:
@@ -359,7 +404,22 @@ class LockedOut(unittest.TestCase):
             self.assertIn(status, (401, 403, 503), f"{device.name} has used the client API with flag {flag}")
             return
         for path, body in self.routing.sample(requests, 4):
-            self.see(path, device.name, words_in(self.ask(device, flag, path, body)[1]), self.model.words(device.uid))
+            status, answer = self.ask(device, flag, path, body)
+            self.assertNotEqual(status, 401, f"{device.name} was refused on the client API")
+            self.see(path, device.name, words_in(answer), self.model.words(device.uid))
+
+    def check_lists(self, uid: str) -> None:
+        """A sign-out has taken the devices and registrations that it names, and no others."""
+        present = [d for d in self.model.devices if d.uid == uid and d.signed_in]
+        listed = {d["device_id"] for d in self.call("/device/list", {"uid": uid})[1]["devices"] if d["own_token"]}
+        # A JWT's device is noted beside its first request, and a kill may lose that until the next.
+        self.assertLessEqual({d.name for d in present if d.is_own and not d.is_jwt}, listed, f"the devices of {uid}")
+        self.assertLessEqual(listed, {d.name for d in present if d.is_own}, f"the devices of {uid}")
+        registered = {d["device_id"] for d in self.call("/push/devices", {"uid": uid})[1]["devices"]}
+        newest = {d.name for d in [d for d in self.model.devices if d.uid == uid][-REGISTRATIONS_MAX:] if d.signed_in}
+        self.assertTrue(newest <= registered <= {d.name for d in present}, f"the registrations of {uid} are {registered}")
+        for device in filter(self.model.may_call, present):
+            self.assertNotEqual(self.ask(device, device.flag, "/conversation/list", {})[0], 401, f"{device.name} was refused")
 
     def check_user(self, uid: str) -> None:
         """Through the back-end, which names the user.  The history must also be complete."""
@@ -371,6 +431,7 @@ class LockedOut(unittest.TestCase):
             history |= found if path == "/channel/messagesync" else set()
         if uid not in self.model.banned:
             self.assertEqual(history, {m.word for m in self.model.readable(uid) if not m.is_command}, f"the history of {uid}")
+        self.check_lists(uid)
         for device in [d for d in self.model.devices if d.uid == uid][-DEVICES_MAX:]:
             self.check_device(device, connects=device.flag != 2)    # Those with flag 2 sleep, and so are notified.
 
@@ -389,7 +450,8 @@ class LockedOut(unittest.TestCase):
     def play_round(self) -> None:
         """A node is killed during one of the changes, and is away for the next few."""
         deck = [self.replace_group, self.replace_group, self.delete_group, self.create_group, self.undelete_group, self.join_or_leave,
-                self.deny_or_admit, self.ban_or_unban, self.sign_in, self.sign_out, self.erase] * 2
+                self.deny_or_admit, self.ban_or_unban, self.sign_in, self.sign_in, self.sign_out, self.sign_out_device,
+                self.sign_out_device, self.end_session, self.erase] * 2
         deck = [action for action in self.random.sample(deck, len(deck)) if action.__name__ not in WITHOUT]
         victim, at = self.random.choice(self.cluster.nodes), self.random.randrange(len(deck) - 6)
         killer = threading.Timer(self.random.uniform(0, 0.01), victim.kill)
@@ -408,7 +470,7 @@ class LockedOut(unittest.TestCase):
 
     def test_nobody_sees_what_they_should_not(self) -> None:
         try:
-            for uid in USERS * 2:
+            for uid in USERS * 3:
                 self.sign_in(uid)
             for _ in GROUPS:
                 self.step(self.create_group)
@@ -418,6 +480,8 @@ class LockedOut(unittest.TestCase):
             paths = {path for path, _ in reads(USERS[0])}
             self.assertEqual({"its connection", "push", *paths, *(f"{path} of the back-end" for path in paths)} - self.outlets, set(),
                              "these outlets have never shown anything, so they prove nothing")
+            if "sign_out_device" not in WITHOUT:
+                self.assertGreater(len(self.signed_out), 1, "too few kinds of tokens were signed out alone")
         except Exception:
             print(f"\nSEED={SEED} ROUNDS={ROUNDS}", *self.log, sep="\n")
             raise

@@ -129,6 +129,11 @@ perf-photos: server web app-packages ## the demo on a chat with 30 photos, in Ch
 	@sh test/browser/run.sh --version >/dev/null
 	@sh test/network.sh node test/app/bench_photos.mjs
 
+.PHONY: perf-login
+perf-login: server $(LAST_RELEASE) ## instructions of a login, also for a user with the most devices, beside the last release
+	$(call install_deps,valgrind)
+	@WKIM_BUILD=$(B) sh test/network.sh python3 test/perf/login.py $(LAST_RELEASE) $(ARGS)
+
 .PHONY: perf-delivery
 perf-delivery: server load $(LAST_RELEASE) ## instructions of a send, a delivery and HTTP requests, and a group with silent members (ARGS="silent --nodes 3")
 	$(call install_deps,valgrind)

@@ -26,6 +26,10 @@ uint16_t commands_next(struct commands *c, struct wk_buf *body);
 void commands_group_change(struct commands *c, struct wk_buf *out); /* appends an im_group_change */
 bool commands_has(uint16_t op); /* it is among those that are drawn */
 void commands_due(struct commands *c, struct wk_buf *out);
+/* commands_devices.c */
+void commands_device_set(struct commands *c, struct wk_buf *out);
+void commands_device_out(struct commands *c, struct wk_buf *out);
+void commands_device_seen(struct commands *c, struct wk_buf *out);
 /* commands_sweep.c */
 void commands_sweep_list(struct commands *c, struct wk_buf *out);
 void commands_sweep_remove(struct commands *c, struct wk_buf *out);

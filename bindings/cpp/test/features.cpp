@@ -731,6 +731,30 @@ static void a_reported_sender_is_erased()
     CHECK(operations.health().get().ready);
 }
 
+static void a_device_signs_in_and_out()
+{
+    Node node = Node::start({.data_dir = "devices",
+                             .config = {{"cluster.slotCount", "4"},
+                                        {"webhook.inProcessEvents", "user.session.status"}}})
+                    .value();
+    Users users(node);
+    std::string closed;
+    CHECK(node.on_session_status([&](const std::vector<SessionStatus> &changes, HookAck ack) {
+        closed = changes.back().close_reason + " " + changes.back().reason;
+        ack.done();
+    }));
+    users.set_device_token({.uid = "ann", .device_id = "phone", .token = "own"}).get();
+    CHECK(users.check_device_token({.uid = "ann", .token = "own"}).get().device_id == "phone");
+    node.set_token("ann", "t").get();
+    const int client = log_in(node, "ann");
+    CHECK(users.sign_ins("ann").get().size() == 2);
+    users.end_session(users.sessions({"ann"}).get().at(0), {.reason = "bye"}).get();
+    EVENTUALLY(node, closed == "kicked bye");
+    users.sign_out("ann", "phone").get();
+    CHECK(users.sign_ins("ann").get().empty());
+    close(client);
+}
+
 static void ranges_yield_each_item_once()
 {
     Node node = Node::start({.data_dir = "ranges", .config = {{"storage.sync", "false"}}}).value();
@@ -804,6 +828,7 @@ int main()
     invitations();
     live_rooms();
     a_reported_sender_is_erased();
+    a_device_signs_in_and_out();
     ranges_yield_each_item_once();
     services_form_a_cluster();
 }

@@ -305,6 +305,7 @@ func (u *catchUp) exchange(ctx context.Context, target string, body []byte) (int
 	request.Header.Set("Authorization", "Bearer "+u.options.Token)
 	request.Header.Set("X-WK-Uid", strings.ReplaceAll(url.QueryEscape(u.options.UID), "+", "%20"))
 	request.Header.Set("X-WK-Device-Flag", fmt.Sprint(u.options.DeviceFlag))
+	request.Header.Set("X-WK-Device-Id", url.PathEscape(u.options.DeviceID))
 	response, err := u.http.Do(request)
 	if err != nil {
 		return 0, nil, err

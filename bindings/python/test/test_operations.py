@@ -3,6 +3,7 @@ import ctypes
 import json
 import pathlib
 import queue
+import socket
 import time
 
 import wkim
@@ -126,6 +127,22 @@ class Operations(Served):
         [one] = reminders.get(timeout=LIMIT)
         self.assertEqual((one.uid, one.channel_id, one.unread, [m.text for m in one.messages]), ("ann", "bob", 1, ["hello"]))
         self.assertRegex(one.id, "^[0-9a-f]{32}$")
+
+    def test_a_device_signs_in_and_out(self):
+        changes = queue.Queue()
+        node = self.serve({"tokenAuthOn": True}, on_session_status=changes.put)
+        node.device_token_set("ann", "phone", "secret")
+        self.assertEqual(node.device_token_check("ann", "secret"), "phone")
+        client, attached = socket.socketpair()
+        self.addCleanup(client.close)
+        node.attach(attached)
+        client.sendall(b'{"id":"1","method":"connect","params":{"uid":"ann","token":"secret","deviceId":"phone"}}')
+        [opened], [session], [device] = changes.get(timeout=LIMIT), node.online(["ann"]), node.device_list("ann")
+        self.assertEqual((opened.session_id, device.device_id, device.connections), (session.session_id, "phone", 1))
+        self.assertRaises(ValueError, node.sign_out, "ann", device_id="")
+        node.sign_out("ann", device_id="phone", reason="lost")
+        [closed] = changes.get(timeout=LIMIT)
+        self.assertEqual((closed.close_reason, closed.reason, node.device_list("ann")), ("kicked", "lost", []))
 
     def test_a_failing_receiver_neither_holds_up_the_other_nor_loses_events(self):
         receiver, stored, offline, works = self.receiver(), [], [], True

@@ -11,7 +11,7 @@ from ._abi import Err as ErrorCode
 from ._admit import EditOffer, Replace, Verdict
 from ._backup import check_backup, restore, restore_online
 from ._batch import Outgoing
-from ._hooks import DataSource, HookMessage, Offline, Push, PushTarget, Reminder, StreamEnd
+from ._hooks import DataSource, HookMessage, Offline, Push, PushTarget, Reminder, SessionStatus, StreamEnd
 from ._ids import file_prefix, is_valid_channel_id, is_valid_uid
 from ._library import Conflict, Error, LIB, Refused
 from ._library import version as _version
@@ -46,4 +46,4 @@ __all__ = ["Backup", "ChannelFlag", "ChannelInfo", "ChannelName", "ChannelPositi
            "ConversationSettings", "MUTE_ALWAYS", "Push", "PushDevice", "PushRegistry", "PushTarget", "UnreadTotal",
            "BackupStatus", "RemoteNode", "LiveRoomInfo", "LiveRoomState", "LiveRooms", "Outcome",
            "ImportChanges", "ImportCounts", "ImportMissing", "StopAnswer", "Verification", "RecoveryPlan", "RecoverySlot",
-           "FileInfo", "FileKind", "FileState", "BackupFiles", "LeftOut"]
+           "FileInfo", "FileKind", "FileState", "BackupFiles", "LeftOut", "SessionStatus"]

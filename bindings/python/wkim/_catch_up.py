@@ -37,13 +37,13 @@ def named_url(socket_url: str, address: str) -> str:
 class CatchUp:
     """Knows how far each chat has been delivered.  Its calls raise EAGAIN if they may work later."""
 
-    def __init__(self, urls: list[str], uid: str, device_flag: int, token: Callable[[], str],
+    def __init__(self, urls: list[str], uid: str, device_flag: int, device_id: str, token: Callable[[], str],
                  tls: ssl.SSLContext | None) -> None:
         if not all(url.startswith(("http://", "https://")) for url in urls):
             raise Error(Err.EINVAL, "catch_up must be the URL of clientApi.addr, as in http://127.0.0.1:5400")
         self.urls, self._uid, self._tls, self._token = urls, uid, tls, token
         self._headers = {"X-WK-Uid": urllib.parse.quote(uid, safe=""), "X-WK-Device-Flag": str(int(device_flag)),
-                         "Content-Type": "application/json"}
+                         "X-WK-Device-Id": urllib.parse.quote(device_id, safe=""), "Content-Type": "application/json"}
         self._positions: dict[Channel, int] = {}
         self._listed: set[Channel] = set()
         self._coverage = 0

@@ -78,6 +78,23 @@ class Reminder:
 
 
 @dataclass(frozen=True)
+class SessionStatus:
+    """An item of user.session.status: a connection that has opened or closed."""
+    uid: str
+    device_flag: int
+    device_id: str
+    session_id: int
+    node_id: int
+    online: bool
+    device_online_count: int  # the user's connections with this flag afterwards
+    total_online_count: int
+    timestamp_ms: int
+    close_reason: str = ""
+    reason_code: int = 0  # These two are of its DISCONNECT.
+    reason: str = ""
+
+
+@dataclass(frozen=True)
 class PushTarget(PushDevice):
     """A device to notify."""
     mentioned: bool = False
@@ -154,6 +171,7 @@ READERS: dict[str, Callable[[Any], object]] = {
     "msg.unread": lambda body: [_read_reminder(row) for row in body],
     "group.change": lambda body: [from_json(GroupEvent, row) for row in body],
     "msg.notify": lambda body: [_read_message(message) for message in body],
+    "user.session.status": lambda body: [from_json(SessionStatus, row) for row in body],
     "user.onlinestatus": lambda body: [_read_status(text) for text in body]}
 
 
@@ -182,10 +200,11 @@ class Hooks:
                  dead_letter: Function | None, source: DataSource | None,
                  discovery: Mapping[str, Provider] | None, push: Function | None = None,
                  report: Function | None = None, group: Function | None = None,
-                 stream: Function | None = None, unread: Function | None = None) -> None:
+                 stream: Function | None = None, unread: Function | None = None, session: Function | None = None) -> None:
         source = source or DataSource()
         self.events = _present({"msg.offline": offline, "msg.notify": notify, "user.onlinestatus": status,
-                                "msg.report": report, "group.change": group, "msg.stream": stream, "msg.unread": unread})
+                                "msg.report": report, "group.change": group, "msg.stream": stream, "msg.unread": unread,
+                                "user.session.status": session})
         self.questions = _present({"getSubscribers": source.subscribers, "getWhitelist": source.allowlist,
                                    "getBlacklist": source.denylist, "getChannelInfo": source.channel_flags,
                                    "getSystemUIDs": source.system_uids})

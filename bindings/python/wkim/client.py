@@ -127,7 +127,7 @@ class Client:
             self._tls.load_verify_locations(ca_file)
         self._device: dict[str, Any] = {"uid": uid, "deviceId": device_id or uuid.uuid4().hex, "deviceFlag": device_flag}
         self._token, self._timeout, self._on_connect, self._on_event = token, timeout, on_connect, on_event
-        self._catch_up = CatchUp(apis, uid, device_flag, self._current_token, self._tls) if apis else None
+        self._catch_up = CatchUp(apis, uid, device_flag, self._device["deviceId"], self._current_token, self._tls) if apis else None
         self._finds_api = not apis and catch_up is not False
         self._named_api = ""  # by the latest login that has named one
         self._login_token = ""  # for that API, since asking for another token may end the connection's
@@ -168,7 +168,8 @@ class Client:
     async def _start_named_api(self) -> CatchUp | None:
         if not self._named_api:
             return None
-        catch_up = CatchUp([self._named_api], self.uid, self._device["deviceFlag"], lambda: self._login_token, self._tls)
+        catch_up = CatchUp([self._named_api], self.uid, self._device["deviceFlag"], self._device["deviceId"],
+                           lambda: self._login_token, self._tls)
         try:
             await catch_up.start()
         except Error as error:

@@ -36,7 +36,7 @@ from ._calls import _chat, _each, _enforce, _json, _kind, _messages, _nothing, _
 from ._discovery import Provider
 from ._extras import SYSTEM_UID as SYSTEM_UID
 from ._extras import Payload
-from ._hooks import DataSource, HookMessage, Hooks, Offline, Push, Reminder, StreamEnd, locate
+from ._hooks import DataSource, HookMessage, Hooks, Offline, Push, Reminder, SessionStatus, StreamEnd, locate
 from ._library import LIB, Error, Path, fit, put, struct, terminated
 from ._native import Event, Native, Value, log_level, stopped, value_text
 from ._operations import Health
@@ -102,7 +102,8 @@ class Node(MessageCalls, ConversationCalls, UserCalls, FileCalls, ErasureCalls, 
     return True, False, a Reason to refuse with, or Replace(payload).  An exception, any other value, and
     no answer within admit_timeout seconds are logged and refuse, or accept with admit_on_failure.
 
-    on_offline, on_notify, on_online_status, on_report, on_group_change, on_stream_end and on_unread get the webhook events.
+    on_offline, on_notify, on_online_status, on_report, on_group_change, on_stream_end, on_unread and on_session_status
+    get the webhook events.
     If one raises, it gets the event again later, also after a restart.  Events that are given up go to on_dead_letter, or else to the log.
     on_push gets the devices to notify of a message in the same way; wkim.push.Pusher sends to them.
     discovery maps names to blocking functions that list the cluster's addresses.
@@ -123,14 +124,15 @@ class Node(MessageCalls, ConversationCalls, UserCalls, FileCalls, ErasureCalls, 
                  on_report: Optional[Hook[list[Report]]] = None,
                  on_group_change: Optional[Hook[list[GroupEvent]]] = None,
                  on_stream_end: Optional[Hook[list[StreamEnd]]] = None,
-                 on_unread: Optional[Hook[list[Reminder]]] = None) -> None:
+                 on_unread: Optional[Hook[list[Reminder]]] = None,
+                 on_session_status: Optional[Hook[list[SessionStatus]]] = None) -> None:
         if not os.fsdecode(data_dir).strip():
             raise Error(Err.EINVAL, 'data_dir is empty: name a folder for the data of the node, such as "data"')
         # Not self._setup: a subclass may have a method of that name.
         Node._setup(self, {**(config or {}), "dataDir": os.fsdecode(data_dir)},
                     _admission(on_login, on_send, admit_timeout, admit_on_failure),
                     Hooks(on_offline, on_notify, on_online_status, on_dead_letter, data_source, discovery, on_push,
-                          on_report, on_group_change, on_stream_end, on_unread),
+                          on_report, on_group_change, on_stream_end, on_unread, on_session_status),
                     ready_timeout, listen, cert_file, key_file)
 
     def _setup(self, config: Mapping[str, Value], admission: Admission, hooks: Hooks, ready_timeout: float,
@@ -619,14 +621,15 @@ class Service(ServiceCalls):
                  on_report: Optional[Hook[list[Report]]] = None,
                  on_group_change: Optional[Hook[list[GroupEvent]]] = None,
                  on_stream_end: Optional[Hook[list[StreamEnd]]] = None, demo_dir: Optional[Path] = None,
-                 on_unread: Optional[Hook[list[Reminder]]] = None) -> None:
+                 on_unread: Optional[Hook[list[Reminder]]] = None,
+                 on_session_status: Optional[Hook[list[SessionStatus]]] = None) -> None:
         self.__configured: set[str] = set()
         self._console_dir = None if console_dir is None else terminated(os.path.abspath(console_dir))
         self._demo_dir = None if demo_dir is None else terminated(os.path.abspath(demo_dir))
         self._file = ConfigFile(None if path is None else os.path.abspath(path), env)
         self._setup(config or {}, _admission(on_login, on_send, admit_timeout, admit_on_failure),
                     Hooks(on_offline, on_notify, on_online_status, on_dead_letter, data_source, discovery, on_push,
-                          on_report, on_group_change, on_stream_end, on_unread),
+                          on_report, on_group_change, on_stream_end, on_unread, on_session_status),
                     ready_timeout)
 
     def _new_native(self) -> Native:

@@ -152,10 +152,7 @@ static int batch_start_token(struct wk_req *r, struct wk_http_call *c, size_t i)
     const struct batch *s = r->state;
     const struct wk_token_body *u = &((const struct wk_token_body *)s->users.p)[i];
 
-    return wk_req_try(c, batch_on_done,
-                      wkim_user_token_set_expiring(wk_req_node(r), u->uid, u->token, u->device_flag,
-                                                   u->device_level, u->expire, wk_req_queue(r),
-                                                   WKIM_TAG(c)));
+    return wk_req_try(c, batch_on_done, wk_token_body_set(r, u, c));
 }
 
 void wk_api_user_token_batch(struct wk_req *r)
@@ -167,7 +164,7 @@ void wk_api_user_token_batch(struct wk_req *r)
     for (size_t i = 0; i < s->users.n; i++) {
         const struct wk_token_body *u = &((const struct wk_token_body *)s->users.p)[i];
 
-        if (!batch_check_item(r, "users", i, wk_token_body_problem(u)))
+        if (!batch_check_item(r, "users", i, wk_token_body_problem(r, u)))
             return;
     }
     batch_run(r, s, s->users.n, batch_start_token);

@@ -6,6 +6,7 @@
 #include "base/error.h"
 #include "node/notify/push_address.h"
 #include "node/notify/push_json.h"
+#include "node/service/device.h"
 
 struct push_body {
     wkim_push_device device; /* first, so that the offsets of its members hold */
@@ -74,7 +75,8 @@ static int push_register(struct wk_req *r, const wkim_push_device *d)
     const char *problem = r->user.n ? wk_push_address_problem(d, false) : NULL;
 
     return problem ? wk_refuse(WKIM_EINVAL, "%s", problem)
-                   : wkim_push_register(wk_req_node(r), d, wk_req_queue(r), WKIM_TAG(&r->call));
+                   : wk_push_register_as(wk_req_node(r), d, r->device_id, wk_req_queue(r),
+                                         WKIM_TAG(&r->call));
 }
 
 void wk_api_push_register(struct wk_req *r)

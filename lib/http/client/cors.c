@@ -71,7 +71,9 @@ static void cors_allow_headers(struct wk_req *r)
     const char *asked = wk_req_field(r, "Access-Control-Request-Headers");
 
     wk_answer_field(r, "Access-Control-Allow-Headers",
-                    *asked ? asked : "Authorization, Content-Type, X-WK-Uid, X-WK-Device-Flag");
+                    *asked ? asked
+                           : "Authorization, Content-Type, X-WK-Uid, X-WK-Device-Flag, "
+                             "X-WK-Device-Id");
 }
 
 static bool cors_answer(struct wk_req *r, const char *methods, const char *exposed)

@@ -1,7 +1,7 @@
 /* Credentials and rate limits of the client API. */
 #include "http/client/client.h"
 
-#include <wkim/access.h>
+#include <wkim/device.h>
 
 #include "base/clock.h"
 #include "base/limits.h"
@@ -32,6 +32,23 @@ static wkim_slice gate_token(const struct wk_req *r)
                : WK_LIT("");
 }
 
+static void gate_read_device(struct wk_req *r)
+{
+    const wkim_slice escaped = wk_head_field(&r->head, "X-WK-Device-Id");
+
+    if (!escaped.n)
+        return;
+    uint8_t *id = wk_req_alloc(r, escaped.n);
+    const wkim_ssize n = id ? wk_text_unescape(escaped, 0, id) : 0;
+
+    if (!id)
+        wk_answer_code(r, WKIM_ENOMEM, NULL);
+    else if (n <= 0)
+        wk_answer_coded(r, 401, "unauthorized", "X-WK-Device-Id must be percent-encoded");
+    else
+        r->device_id = wk_slice(id, (size_t)n);
+}
+
 static void gate_read_user(struct wk_req *r)
 {
     const wkim_slice escaped = wk_head_field(&r->head, "X-WK-Uid"), token = gate_token(r);
@@ -51,6 +68,7 @@ static void gate_read_user(struct wk_req *r)
     } else {
         r->user = wk_slice(uid, (size_t)n);
         r->device_flag = (uint8_t)flag;
+        gate_read_device(r);
     }
 }
 
@@ -137,13 +155,28 @@ static void gate_remember(const struct wk_req *r, bool passed)
         wk_accepted_drop(accepted, digest);
 }
 
+static void gate_pass_as(struct wk_req *r, const wkim_device *device)
+{
+    const wkim_slice id = device ? device->device_id : WK_LIT("");
+    uint8_t *copy = id.n ? wk_req_alloc(r, id.n) : NULL;
+
+    if (id.n && !copy) {
+        wk_answer_code(r, WKIM_ENOMEM, NULL);
+        return;
+    }
+    if (copy)
+        memcpy(copy, id.p, id.n);
+    r->device_id = wk_slice(copy, id.n);
+    gate_pass(r);
+}
+
 static void gate_on_checked(struct wk_http_call *c, const wkim_reply *reply)
 {
     if (wkim_reply_code(reply) == WKIM_EAGAIN && gate_await_keys(c->req))
         return;
     gate_remember(c->req, wkim_reply_code(reply) == WKIM_OK);
     if (wkim_reply_code(reply) == WKIM_OK)
-        gate_pass(c->req);
+        gate_pass_as(c->req, wkim_reply_device(reply, 0));
     else if (wkim_reply_code(reply) != WKIM_EDENIED)
         wk_answer_coded(c->req, 503, "unavailable", wkim_reply_error(reply));
     else if (wkim_reply_reason(reply) == WKIM_REASON_BAN)
@@ -154,8 +187,13 @@ static void gate_on_checked(struct wk_http_call *c, const wkim_reply *reply)
 
 static void gate_check(struct wk_req *r)
 {
-    const int rc = wkim_token_check(wk_req_node(r), r->user, gate_token(r), r->device_flag,
-                                    wk_req_queue(r), WKIM_TAG(&r->call));
+    const wkim_device_token caller = { .size = sizeof(caller),
+                                       .uid = r->user,
+                                       .device_id = r->device_id,
+                                       .token = gate_token(r),
+                                       .device_flag = r->device_flag };
+    const int rc =
+        wkim_device_token_check(wk_req_node(r), &caller, wk_req_queue(r), WKIM_TAG(&r->call));
 
     if (wk_req_try(&r->call, gate_on_checked, rc) != WKIM_OK)
         wk_answer_coded(r, 503, "unavailable", wkim_last_error()->text);

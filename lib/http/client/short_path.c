@@ -75,7 +75,9 @@ void wk_short_path_on_reply(struct wk_http_call *c, const wkim_reply *reply)
 bool wk_short_path_try(struct wk_req *r, wkim_slice token, void (*start_over)(struct wk_req *r))
 {
     struct wk_client_api *api = r->thread->http->client_api;
-    struct wk_caller caller = { .uid = r->user, .token = token, .device_flag = r->device_flag };
+    struct wk_caller caller = {
+        .uid = r->user, .token = token, .device_id = r->device_id, .device_flag = r->device_flag
+    };
 
     if (!short_path_is_open(r))
         return false;

@@ -245,11 +245,18 @@ static void tunnel_turn_back(struct wk_work *w)
     tunnel_end_with((struct wk_client_call *)w, WK_RESPONSE_USE_HTTP);
 }
 
+static void tunnel_write_escaped(struct wk_buf *b, wkim_slice text)
+{
+    static const char digits[] = "0123456789ABCDEF";
+
+    for (size_t i = 0; i < text.n; i++)
+        wk_buf_bytes(b, (char[]){ '%', digits[text.p[i] >> 4], digits[text.p[i] & 15] }, 3);
+}
+
 /* The user is the connection's.  The client's parts have no line feed, so they cannot add a field,
  * and wk_head_parse refuses all other control characters. */
 static void tunnel_write_head(struct wk_buf *b, const struct wk_tunnel_arrival *a)
 {
-    static const char digits[] = "0123456789ABCDEF";
     const struct wk_client_request *q = a->request;
 
     wk_buf_bytes(b, q->method.p, q->method.n);
@@ -258,8 +265,11 @@ static void tunnel_write_head(struct wk_buf *b, const struct wk_tunnel_arrival *
     wk_buf_lit(b, " HTTP/1.1\r\nX-WK-Retry: 425\r\nX-WK-Device-Flag: ");
     wk_buf_decimal(b, a->device_flag);
     wk_buf_lit(b, "\r\nX-WK-Uid: ");
-    for (size_t i = 0; i < a->uid.n; i++)
-        wk_buf_bytes(b, (char[]){ '%', digits[a->uid.p[i] >> 4], digits[a->uid.p[i] & 15] }, 3);
+    tunnel_write_escaped(b, a->uid);
+    if (a->device_id.n && a->device_id.n <= WKIM_DEVICE_ID_BYTES_MAX) {
+        wk_buf_lit(b, "\r\nX-WK-Device-Id: ");
+        tunnel_write_escaped(b, a->device_id);
+    }
     wk_buf_lit(b, "\r\nAuthorization: Bearer ");
     wk_buf_bytes(b, q->token.p, q->token.n);
     wk_buf_lit(b, "\r\n\r\n");

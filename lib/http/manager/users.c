@@ -5,6 +5,7 @@
 #include "node/support/support.h"
 
 #include <wkim/conversation.h>
+#include <wkim/device.h>
 #include <wkim/id.h>
 #include <wkim/user.h>
 
@@ -177,13 +178,14 @@ void wk_manager_user_conversations(struct wk_req *r)
 }
 
 struct user_body {
-    wkim_slice uid;
+    wkim_slice uid, device_id;
     int64_t device_flag;
     const json_t *banned;
 };
 
 #define F(name, kind) WK_FIELD(struct user_body, name, kind)
-static const struct wk_field kick_fields[] = { F(uid, STR), F(device_flag, I64) };
+static const struct wk_field kick_fields[] = { F(uid, STR), F(device_flag, I64),
+                                               F(device_id, STR) };
 static const struct wk_field ban_fields[] = { F(uid, STR), F(banned, BOOL) };
 #undef F
 WK_BODY(manager_kick, "user", kick_fields);
@@ -197,9 +199,20 @@ void wk_manager_user_kick(struct wk_req *r)
         !users_check_uid(r, body.uid))
         return;
     const int64_t flag = body.device_flag;
+    const wkim_sign_out device = { .size = sizeof(device),
+                                   .uid = body.uid,
+                                   .device_id = body.device_id,
+                                   .device_flag = (int32_t)flag,
+                                   .until_next_token = 1 };
 
     if (flag < -1 || flag > UINT8_MAX)
         wk_page_refuse(r, 400, "device_flag must be a number from 0 to 255, or -1 for all");
+    else if (!body.device_id.n && wk_decode_member(r->root, "device_id"))
+        wk_page_refuse(r, 400, "device_id must not be blank");
+    else if (body.device_id.n)
+        wk_page_call(r, wk_answer_then_ok,
+                     wkim_device_sign_out(wk_req_node(r), &device, wk_req_queue(r),
+                                          WKIM_TAG(&r->call)));
     else
         wk_page_call(r, wk_answer_then_ok,
                      wkim_user_kick(wk_req_node(r), body.uid, (int)flag, wk_req_queue(r),

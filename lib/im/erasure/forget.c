@@ -4,6 +4,7 @@
 #include "im/channel/summary.h"
 #include "im/conversation/account.h"
 #include "im/message/message.h"
+#include "im/user/devices.h"
 #include "im/user/user.h"
 
 int im_user_forget_apply(struct im_slot *is, struct wk_txn *txn, const struct im_command *cmd)
@@ -19,6 +20,8 @@ int im_user_forget_apply(struct im_slot *is, struct wk_txn *txn, const struct im
     if (rc == WKIM_OK)
         rc = im_index_put(is, txn, uid, NULL);
     im_account_changed(is, uid, NULL, NULL);
+    if (rc == WKIM_OK)
+        rc = im_devices_drop(is, txn, NULL, uid, IM_ALL_DEVICES, WK_LIT(""));
     while (rc == WKIM_OK && wk_cursor_left(&c))
         rc = im_device_delete(is, txn, uid, wk_cursor_u8(&c));
     return rc;

@@ -145,7 +145,7 @@ static void gather_answered(struct wk_call *c)
         else
             gather_compared(is, h, c->number[0] == IM_GATHER_LIST || c->number[1]);
         if (code == WKIM_OK && c->number[0] == IM_GATHER_LIST &&
-            im_pending_wanted(is->im, IM_PENDING_ONLINESTATUS))
+            im_status_is_wanted(is->im))
             im_status_recover(is);
         im_lease_review(is);
     }

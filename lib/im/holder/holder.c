@@ -81,7 +81,7 @@ bool im_holder_applied(struct im_slot *is, const struct im_command *cmd)
         h->off = true;
         h->next_ms = 0;
         im_logins_lost(is, h);
-        if (im_pending_wanted(is->im, IM_PENDING_ONLINESTATUS))
+        if (im_status_is_wanted(is->im))
             im_status_recover(is); /* also of those that it never named */
     } else if (c.what == IM_HOLDER_FORGET && h) {
         holder_remove(h);

@@ -25,6 +25,7 @@
 #include "im/push_store.h"
 #include "im/skipped.h"
 #include "im/update/update.h"
+#include "im/user/devices.h"
 #include "im/user/user.h"
 
 struct import {
@@ -264,6 +265,11 @@ static int import_device(struct import *i)
     if (i->row.bad || !wk_uid_fits(uid))
         return WKIM_EPROTO;
     return im_device_put(i->is, i->txn, uid, &row);
+}
+
+static int import_own_device(struct import *i)
+{
+    return im_device_import(i->registry, wk_cursor_rest(&i->row));
 }
 
 static int import_revocation(struct import *i)
@@ -517,6 +523,7 @@ int im_import_apply(struct im_slot *is, struct wk_txn *txn, const struct im_comm
         [IM_IMPORT_EDITED] = import_update,
         [IM_IMPORT_PIN] = import_update,
         [IM_IMPORT_PUSH_DEVICE] = import_push_device,
+        [IM_IMPORT_OWN_DEVICE] = import_own_device,
         [IM_IMPORT_RECOVERED] = import_recovered,
         [IM_IMPORT_IF_UNCHANGED] = import_if_unchanged,
         [IM_IMPORT_FILE] = import_file,

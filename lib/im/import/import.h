@@ -33,6 +33,7 @@ enum im_import {
     IM_IMPORT_RECEIPT = 20,
     IM_IMPORT_EDITED = 21,
     IM_IMPORT_PUSH_DEVICE = 22, /* im_registration; needs feature level 3 */
+    IM_IMPORT_OWN_DEVICE = 24,  /* im_device_change; needs feature level 10 */
     IM_IMPORT_PROFILE = 29,     /* im_profile_change; needs feature level 4 */
     IM_IMPORT_GROUP = 30,       /* key, im_roles; after the members; needs feature level 4 */
     IM_IMPORT_SKIPPED = 35,     /* first (0: the slot's total), count, key; needs feature level 4 */

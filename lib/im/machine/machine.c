@@ -53,6 +53,7 @@
 #include "im/search/search.h"
 #include "im/told/told.h"
 #include "im/update/update.h"
+#include "im/user/devices.h"
 #include "im/user/user.h"
 #include "im/view/view.h"
 #include "quota/shares.h"
@@ -150,7 +151,7 @@ static void machine_work_stop(struct im_slot *is)
 static void machine_work_recover(struct im_slot *is)
 {
     im_outbox_recover(is);
-    if (im_pending_wanted(is->im, IM_PENDING_ONLINESTATUS))
+    if (im_status_is_wanted(is->im))
         im_status_recover(is); /* before anybody can log in */
     im_hints_lead(is);
 }

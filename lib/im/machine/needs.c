@@ -16,6 +16,7 @@
 #include "im/parent.h"
 #include "im/people/people.h"
 #include "im/profile.h"
+#include "im/user/devices.h"
 #include "im/user/user.h"
 
 #define SCAN_ROWS_MAX 4096
@@ -132,6 +133,21 @@ static void need_token(struct need *n)
         (void)im_master_exists(n->is, n->key.id);
 }
 
+static void need_device_row(struct need *n)
+{
+    struct wk_buf row = WK_BUF_INIT;
+
+    (void)im_devices_load(n->is, n->key.id, &row);
+    wk_buf_fini(&row);
+}
+
+static void need_device_change(struct need *n)
+{
+    need_channel(n);
+    if (im_user_find(n->is, n->key.id))
+        (void)im_master_exists(n->is, n->key.id);
+}
+
 static void need_devices(struct need *n)
 {
     for (int flag = WKIM_DEVICE_APP; flag <= WKIM_DEVICE_PC; flag++)
@@ -156,8 +172,12 @@ static void need_credentials(struct need *n)
     (void)im_channel_row(n->is, n->key.type, n->key.id, &row);
     if (!n->is->im->opt.token_auth)
         return;
+    struct wk_buf head = WK_BUF_INIT;
+    (void)im_devices_load_head(n->is, n->key.id, &head);
+    wk_buf_fini(&head);
     need_device(n, flag);
-    im_revocation_prefetch(n->is, n->key.id, flag);
+    if (memchr(n->rest.p, '.', wk_cursor_left(&n->rest))) /* Only then can the token be a JWT. */
+        im_revocation_prefetch(n->is, n->key.id, flag);
     if (n->is->im->opt.clients.self_service ||
         n->is->im->opt.all_users) { /* im_claims_fill_profile */
         struct wk_buf bytes = WK_BUF_INIT;
@@ -353,7 +373,8 @@ static void need_local_users(struct im_slot *is)
 void im_prefetch_lead(struct im_slot *is)
 {
     static const uint8_t always[] = { IM_TABLE_HINT, IM_TABLE_FEED_STATE, IM_TABLE_PRESENT };
-    static const uint8_t with_peers[] = { IM_TABLE_HOLDER, IM_TABLE_DELIVERED, IM_TABLE_KICK };
+    static const uint8_t with_peers[] = { IM_TABLE_HOLDER, IM_TABLE_DELIVERED, IM_TABLE_KICK,
+                                          IM_TABLE_DEVICE_KICK };
     struct need n = need_of(is, WK_LIT(""));
     uint32_t effects = STREAM_ROWS_MAX;
 

@@ -41,6 +41,7 @@
 #include "im/stream_requests.h"
 #include "im/tenure.h"
 #include "im/update/update.h"
+#include "im/device_rows.h"
 #include "im/user_rows.h"
 #include "store/row_decode.h"
 
@@ -126,6 +127,34 @@ static void form_registrations(struct wk_cursor *c)
 {
     FORM_ONE(im_registration, c);
     FORM_ANY(im_registration, c);
+}
+
+/* The head of a user may have no entry. */
+static void form_devices(struct wk_cursor *c, bool has_entries)
+{
+    struct im_devices_row row;
+
+    if (!im_devices_row_take(&row, c))
+        return;
+    struct wk_cursor devices = wk_cursor(row.devices);
+
+    if (has_entries)
+        FORM_ONE(im_device, &devices);
+    FORM_ANY(im_device, &devices);
+    c->bad = devices.bad;
+}
+
+static void form_device_index(struct wk_cursor *c, wkim_slice key)
+{
+    struct wk_cursor selector = wk_cursor(key);
+
+    (void)wk_cursor_str16(&selector);
+    if (!wk_cursor_left(&selector)) {
+        form_devices(c, false);
+        return;
+    }
+    FORM_ONE(im_device, c);
+    FORM_ANY(im_device, c);
 }
 
 static void form_binding(struct wk_cursor *c)
@@ -252,6 +281,7 @@ static void form_pending(struct wk_cursor *c, enum im_pending what)
         FORM_ONE(im_queued_receivers, c);
         break;
     case IM_PENDING_ONLINESTATUS:
+    case IM_PENDING_SESSION:
     case IM_PENDING_GROUP: FORM_ONE(im_queued_text, c); break;
     case IM_PENDING_REPORT: c->bad = wk_record_decode(&record, wk_cursor_rest(c)) != WKIM_OK; break;
     case IM_PENDING_UNREAD: FORM_ONE(im_reminder, c); break;
@@ -323,8 +353,8 @@ static void form_read(enum im_table table, wkim_slice key, struct wk_cursor *c)
     switch (table) {
     case IM_TABLE_HOLE:
     case IM_TABLE_EXPIRY: break;
-    case IM_TABLE_HOLDER:
-    case IM_TABLE_PRESENT: form_skip(c, 1); break;
+    case IM_TABLE_HOLDER: form_skip(c, 1); break;
+    case IM_TABLE_PRESENT: c->bad = !wk_cursor_rest(c).n; break;
     case IM_TABLE_REVOKED:
     case IM_TABLE_REACTION:
     case IM_TABLE_WITHDRAWN:
@@ -357,12 +387,7 @@ static void form_read(enum im_table table, wkim_slice key, struct wk_cursor *c)
     case IM_TABLE_REPORT: FORM_ONE(im_reported, c); break;
     case IM_TABLE_RECORD:
     case IM_TABLE_RECORD_VERSION: form_record(c); break;
-    case IM_TABLE_FILE:
-    case IM_TABLE_FILE_CARRIER:
-    case IM_TABLE_FILE_HOLD:
-    case IM_TABLE_MESSAGE_FILES:
-    case IM_TABLE_FILE_TOTALS:
-    case IM_TABLE_FILE_QUEUE: form_file(table, c); break;
+    case IM_TABLE_FILE ... IM_TABLE_FILE_HOLD: form_file(table, c); break;
     case IM_TABLE_PINS: form_pins(c); break;
     case IM_TABLE_ERASURE: form_erasure(c); break;
     case IM_TABLE_ERASURE_QUEUE: form_erasure_queue(c, key); break;
@@ -385,6 +410,9 @@ static void form_read(enum im_table table, wkim_slice key, struct wk_cursor *c)
     case IM_TABLE_HINT: FORM_ONE(im_update, c); break;
     case IM_TABLE_SWEEP: form_sweep(c, key); break;
     case IM_TABLE_KICK: FORM_ONE(im_kick_row, c); break;
+    case IM_TABLE_DEVICES: form_devices(c, true); break;
+    case IM_TABLE_DEVICE_INDEX: form_device_index(c, key); break;
+    case IM_TABLE_DEVICE_KICK: FORM_ONE(im_device_kick, c); break;
     case IM_TABLE_FEED: form_change(c); break;
     case IM_TABLE_FEED_STATE: form_feed_state(c, key); break;
     case IM_TABLE_FEED_CURSOR: c->bad = !im_feed_cursor_is_valid(wk_cursor_rest(c)); break;

@@ -10,6 +10,7 @@ struct owner_name {
     struct wk_list link;
     struct im_owner *owner;
     uint64_t conn;
+    uint8_t close; /* enum im_close */
     uint16_t uid_len;
     uint8_t uid[];
 };

@@ -133,6 +133,7 @@ static void owner_say_goodbye(struct owner_name *name)
     struct wk_buf request = WK_BUF_INIT;
 
     owner_put_name(&request, name);
+    wk_buf_u8(&request, name->close);
     struct owner_call *oc = owner_new_call(name, IM_GONE, &request, owner_goodbye_answered);
     if (oc)
         owner_ask(oc);
@@ -147,10 +148,13 @@ static void owner_forget(struct im_conn *c)
     owner_set(c, false, c->kicked, c->send_ban);
     wk_map_remove(&c->name->owner->conns, &c->entry);
     c->name = NULL;
+    wk_blob_unref(c->claim);
+    c->claim = NULL;
     im_viewers_gone(c);
 }
 
-static void owner_let_in(struct im_owner *o, struct im_conn *c, const struct wk_call *call)
+/* Returns WKIM_OK, or WKIM_ENOMEM if the connection has to close. */
+static int owner_let_in(struct im_owner *o, struct im_conn *c, const struct wk_call *call)
 {
     const uint64_t *answer = call->number, now_ms = o->shard->wall_ms;
     struct wk_cursor more = wk_cursor(wk_buf_slice(&call->out));
@@ -167,12 +171,17 @@ static void owner_let_in(struct im_owner *o, struct im_conn *c, const struct wk_
         o->asked_no = c->login_no >> 32 << 32; /* an earlier leader does not know this client */
     /* A later change of the ban may have overtaken the answer. */
     owner_set(c, true, c->kicked, c->ban_no >= c->login_no ? c->send_ban : answer[0] >> 8 & 1);
+    if (!wk_cursor_left(&more))
+        return WKIM_OK;
+    const wkim_slice claim = wk_cursor_str(&more);
+    c->claim = wk_blob_copy(claim.p, claim.n);
+    return c->claim ? WKIM_OK : WKIM_ENOMEM;
 }
 
 static void owner_login_answered(struct wk_call *call)
 {
     struct owner_call *oc = WK_CONTAINER(call, struct owner_call, call);
-    const int code = call->code;
+    int code = call->code;
     const int32_t reason = call->reason;
     const uint16_t cause = call->cause;
     const bool in = code == WKIM_OK && reason == WKIM_REASON_SUCCESS;
@@ -190,10 +199,12 @@ static void owner_login_answered(struct wk_call *call)
     }
     atomic_fetch_sub(&o->im->login_bytes, call->in->n);
     if (c && in)
-        owner_let_in(o, c, call);
+        code = owner_let_in(o, c, call);
     else if (c)
         owner_forget(c);
     owner_free_call(oc);
+    if (!c)
+        name->close = IM_CLOSE_PEER;
     if (!in)
         wk_free(name);
     else if (!c)
@@ -271,6 +282,7 @@ void im_owner_gone(struct im *im, struct im_conn *c)
         return;
     WK_ASSERT_SHARD(name->owner->shard);
     (void)im;
+    name->close = c->close;
     owner_forget(c);
     if (online) /* else when the login is answered */
         owner_say_goodbye(name);
@@ -288,15 +300,15 @@ void im_owner_event(struct im *im, uint32_t slot, uint64_t conn, const struct wk
 
 /* SENDs of a kicked connection are refused at once.  Its socket closes after the delay, so that the
  * client can read why.  A second kick changes nothing. */
-void im_owner_kick(struct im *im, uint32_t slot, uint64_t conn, wkim_slice text, uint32_t delay_ms,
-                   bool silent)
+void im_owner_kick(struct im *im, uint32_t slot, uint64_t conn, uint8_t reason, wkim_slice text,
+                   uint32_t delay_ms, bool silent)
 {
     struct im_conn *c = im_owner_find(im, slot, conn);
 
     if (!c || c->kicked)
         return;
     owner_set(c, c->online, true, c->send_ban);
-    c->ops->kick(c, WKIM_REASON_KICK, text, delay_ms, silent);
+    c->ops->kick(c, reason, text, delay_ms, silent);
 }
 
 void im_owner_ban(struct im *im, uint32_t slot, uint64_t conn, bool send_ban, uint64_t login_no)

@@ -5,6 +5,7 @@
 #ifndef WK_IM_OWNER_OWNER_H
 #define WK_IM_OWNER_OWNER_H
 #include "base/map.h"
+#include "im/device_id.h"
 #include "im/im.h"
 #include "quota/bucket.h"
 
@@ -25,6 +26,23 @@ struct im_output {
 };
 /* Of a connection that takes no messages: it is closing, or not open yet. */
 #define IM_OUTPUT_LOST ((struct im_output){ UINT64_MAX, 0 })
+
+/* Why a connection has ended.  Peers send these numbers, and the log has them. */
+enum im_close {
+    IM_CLOSE_LOST, /* Its node did not say. */
+    IM_CLOSE_PEER,
+    IM_CLOSE_KICKED,
+    IM_CLOSE_REPLACED,
+    IM_CLOSE_IDLE,
+    IM_CLOSE_EXPIRED,
+    IM_CLOSE_PROTOCOL,
+    IM_CLOSE_POLICY,
+    IM_CLOSE_OVERFLOW,
+    IM_CLOSE_RESYNC,
+    IM_CLOSE_STOP,
+    IM_CLOSE_ERROR,
+    IM_CLOSES
+};
 
 struct im_conn;
 struct im_conn_ops {
@@ -59,6 +77,8 @@ struct im_conn {
     bool kicked;
     bool any_flag;                /* as in im_grant; kept for the next leader */
     bool online;                  /* the leader has let it in */
+    uint8_t close;                /* enum im_close, for im_owner_gone */
+    struct wk_blob *claim;        /* while it is online, if its JWT names another device */
     struct im_recent *recent;     /* of its shard */
     uint32_t who;                 /* stands for the uid there */
     uint32_t token_left_s;        /* how long its token was valid at the login; 0: no expiry */
@@ -72,6 +92,12 @@ struct im_conn {
     struct wk_bucket joins;
 };
 
+/* The device to which the connection belongs (wkim/device.h). */
+static inline wkim_slice im_conn_signed_in_as(const struct im_conn *c)
+{
+    return c->claim ? wk_blob_slice(c->claim) : im_device_of(c->device_id);
+}
+
 /* owner.c */
 /* Asks the leader of the uid's slot; ops->login comes once, perhaps before this returns, and not at
  * all when the connection goes before. */
@@ -83,8 +109,8 @@ struct im_conn *im_owner_find(const struct im *im, uint32_t slot, uint64_t conn)
 /* What the leader of the slot has for a connection of this node.  One that went meanwhile hears
  * nothing. */
 void im_owner_event(struct im *im, uint32_t slot, uint64_t conn, const struct wk_event *e);
-void im_owner_kick(struct im *im, uint32_t slot, uint64_t conn, wkim_slice text, uint32_t delay_ms,
-                   bool silent);
+void im_owner_kick(struct im *im, uint32_t slot, uint64_t conn, uint8_t reason, wkim_slice text,
+                   uint32_t delay_ms, bool silent);
 /* login_no: of the last login that the leader had let in by then. */
 void im_owner_ban(struct im *im, uint32_t slot, uint64_t conn, bool send_ban, uint64_t login_no);
 /* Its user is banned: a login that is not answered yet is refused. */

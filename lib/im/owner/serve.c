@@ -21,8 +21,11 @@ void im_owner_list(const struct im *im, uint32_t slot, struct wk_buf *out)
         wk_buf_u64(out, c->login_index);
         wk_buf_u8(out, c->device_flag);
         wk_buf_u8(out, c->level);
-        wk_buf_u8(out, (uint8_t)(c->kicked | c->send_ban << 1 | c->any_flag << 2));
+        const bool claims = c->claim && im_level(im) >= WK_LEVEL_10;
+        wk_buf_u8(out, (uint8_t)(c->kicked | c->send_ban << 1 | c->any_flag << 2 | claims << 3));
         wk_buf_str(out, c->device_id);
+        if (claims)
+            wk_buf_str(out, wk_blob_slice(c->claim));
     }
 }
 
@@ -81,6 +84,7 @@ enum wk_call_result im_tell_handle(struct im *im, struct wk_call *c)
     const enum im_tell what = wk_cursor_u8(&cur);
     const uint32_t delay_ms = wk_cursor_u32(&cur);
     const wkim_slice text = wk_cursor_str(&cur);
+    const uint8_t reason = wk_cursor_left(&cur) ? wk_cursor_u8(&cur) : WKIM_REASON_KICK;
 
     c->code = cur.bad ? WKIM_EPROTO : WKIM_OK;
     if (cur.bad || im_owner_is_over(im, c->slot, login_no))
@@ -88,7 +92,7 @@ enum wk_call_result im_tell_handle(struct im *im, struct wk_call *c)
     switch (what) {
     case IM_TELL_KICK:
     case IM_TELL_KICK_SILENT:
-        im_owner_kick(im, c->slot, conn, text, delay_ms, what == IM_TELL_KICK_SILENT);
+        im_owner_kick(im, c->slot, conn, reason, text, delay_ms, what == IM_TELL_KICK_SILENT);
         break;
     case IM_TELL_BAN:
     case IM_TELL_NO_BAN:

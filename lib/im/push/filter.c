@@ -116,8 +116,11 @@ bool im_push_stands_for(uint8_t flag, wkim_slice device_id, uint8_t own_flag, wk
     struct wk_cursor at = wk_cursor(others);
     bool is_other = flag != own_flag;
 
-    while (!is_other && wk_cursor_left(&at))
-        is_other = wk_slice_eq(wk_cursor_str(&at), device_id);
+    while (!is_other && wk_cursor_left(&at)) {
+        const wkim_slice other = wk_cursor_str(&at);
+
+        is_other = wk_slice_eq(other, device_id) || wk_slice_eq(other, im_device_of(device_id));
+    }
     return !is_other;
 }
 
@@ -130,7 +133,8 @@ static enum im_receipt filter_receipt(const struct filter *f, const struct found
     for (const struct wk_list *n = u ? u->logins.next : NULL; n && n != &u->logins; n = n->next) {
         struct im_login *l = WK_CONTAINER(n, struct im_login, link);
         if (best == IM_RECEIPT_WRITTEN ||
-            !im_push_stands_for(l->flag, im_login_device(l), d->device_flag, d->others))
+            !im_push_stands_for(l->flag, im_login_device(l), d->device_flag, d->others) ||
+            !im_push_stands_for(l->flag, im_login_signed_in_as(l), d->device_flag, d->others))
             continue;
         const enum im_receipt one = im_written_receipt(f->is, l, f->at.stored_ms, f->at.answered);
         best = one == IM_RECEIPT_MISSED ? best : one;

@@ -126,7 +126,8 @@ uint64_t im_lease_wait_ms(uint16_t op, wkim_slice in)
 {
     struct wk_cursor request = wk_cursor(in);
     const bool sets_flags = op == IM_CHANNEL_SET || op == IM_SEND_BAN_SET;
-    const bool signs_out = op == IM_DEVICE_QUIT || op == IM_DEVICE_REVOKE || op == IM_USER_KICK;
+    const bool signs_out =
+        op == IM_DEVICE_QUIT || op == IM_DEVICE_REVOKE || op == IM_USER_KICK || op == IM_DEVICE_OUT;
     const bool may_ban = sets_flags && wk_cursor_u8(&request) == WKIM_CHANNEL_PERSON;
 
     return signs_out || may_ban ? IM_LEASE_GRANTED_MS : 0;

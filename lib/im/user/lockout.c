@@ -14,6 +14,7 @@
  *
  * The expiry of a token needs no row and no leader.  The login's answer has its time, and the node
  * of the connection closes it then (node/conn/conn.c). */
+#include "im/device_rows.h"
 #include "im/user/user.h"
 
 /* A client that gets a DISCONNECT stays away.  One that is closed silently comes back, and so has
@@ -30,19 +31,45 @@ static const struct {
     [IM_LOSS_REVOKED] = { .text = "", .silent = true },
 };
 
-void im_lock_out_login(struct im_slot *is, struct im_login *l, enum im_loss loss)
+struct im_kick im_kick_for(enum im_loss loss, wkim_slice farewell)
 {
+    struct im_farewell given;
+
     WK_ASSERT(loss != IM_LOSS_NONE);
+    if (im_farewell_decode(&given, farewell) != WKIM_OK)
+        given = (struct im_farewell){ .text = wk_str(kicks[loss].text) };
+    return (struct im_kick){ .text = given.text,
+                             .code = given.code,
+                             .delay_ms = kicks[loss].delay_ms,
+                             .silent = kicks[loss].silent };
+}
+
+void im_lock_out_login(struct im_slot *is, struct im_login *l, enum im_loss loss,
+                       wkim_slice farewell)
+{
     l->locked_out = true;
     if (loss == IM_LOSS_BAN)
         im_login_refuse(is, l);
     if (l->kicked)
         return;
     im_login_set(l, l->coming, true, l->send_ban);
-    im_login_kick(is, l, kicks[loss].text, kicks[loss].delay_ms, kicks[loss].silent, NULL);
+    im_login_kick(is, l, im_kick_for(loss, farewell), NULL);
 }
 
-void im_lock_out(struct im_slot *is, wkim_slice uid, int flag, enum im_loss loss)
+static bool lockout_means(const struct im_lockout *which, const struct im_login *l)
+{
+    const wkim_slice device = im_login_signed_in_as(l);
+
+    if (which->flag != IM_ALL_DEVICES && l->flag != which->flag)
+        return false;
+    if (which->device.n && !wk_slice_eq(device, which->device))
+        return false;
+    if (which->spared.n && wk_slice_eq(device, which->spared))
+        return false;
+    return which->loss != IM_LOSS_REVOKED || l->any_flag;
+}
+
+void im_lock_out(struct im_slot *is, wkim_slice uid, const struct im_lockout *which)
 {
     struct im_user *u = im_user_find(is, uid);
     struct wk_list *it, *tmp;
@@ -52,10 +79,9 @@ void im_lock_out(struct im_slot *is, wkim_slice uid, int flag, enum im_loss loss
     WK_LIST_EACH(it, tmp, &u->logins)
     {
         struct im_login *l = WK_CONTAINER(it, struct im_login, link);
-        const bool is_named = flag == IM_ALL_DEVICES || l->flag == flag;
 
-        if (is_named && (loss != IM_LOSS_REVOKED || l->any_flag))
-            im_lock_out_login(is, l, loss);
+        if (lockout_means(which, l))
+            im_lock_out_login(is, l, which->loss, which->farewell);
     }
 }
 
@@ -72,19 +98,20 @@ static int lockout_find_other_sign_out(struct im_slot *is, const struct im_earli
 
         if ((is_all || who->any_flag) && im_revoked_flags_has(&is->revoked, flag))
             rc = im_kick_since(is, who->uid, is_all ? WKIM_DEVICE_APP : (uint8_t)flag, who->index,
-                               &loss);
+                               &loss, NULL);
         if (loss == IM_LOSS_SIGN_OUT)
             *out = IM_LOSS_REVOKED;
     }
     return rc;
 }
 
-int im_lockout_since(struct im_slot *is, const struct im_earlier_login *who, enum im_loss *out)
+int im_lockout_since(struct im_slot *is, const struct im_earlier_login *who, enum im_loss *out,
+                     struct wk_buf *farewell)
 {
     *out = IM_LOSS_BAN;
     if (who->is_banned)
         return WKIM_OK;
-    const int rc = im_kick_since(is, who->uid, who->flag, who->index, out);
+    const int rc = im_kick_of_login(is, who, out, farewell);
     if (rc != WKIM_OK || *out || (!who->any_flag && who->flag <= WKIM_DEVICE_PC))
         return rc;
     return lockout_find_other_sign_out(is, who, out);

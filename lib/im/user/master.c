@@ -3,6 +3,7 @@
  * A back-end wakes the master device through that event, so the user's other connections do not
  * count.  Without such a device, they are all that the user has.  A delivery cannot wait for the
  * disk, so the answer is kept with the user, from each login and each change of a token. */
+#include "im/user/devices.h"
 #include "im/user/user.h"
 
 static bool master_matters(const struct im_options *o)
@@ -14,6 +15,7 @@ static bool master_matters(const struct im_options *o)
 bool im_master_exists(struct im_slot *is, wkim_slice uid)
 {
     struct wk_buf token = WK_BUF_INIT;
+    struct im_devices_row devices;
     bool exists = false;
 
     if (!master_matters(&is->im->opt))
@@ -29,6 +31,11 @@ bool im_master_exists(struct im_slot *is, wkim_slice uid)
         else
             exists |= rc != WKIM_ENOTFOUND;
     }
+    wk_buf_clear(&token);
+    if (!exists && im_devices_load_head(is, uid, &token) != WKIM_OK)
+        exists = true;
+    if (token.n && im_devices_row_decode(&devices, wk_buf_slice(&token)) == WKIM_OK)
+        exists |= devices.has_master;
     wk_buf_fini(&token);
     return exists;
 }

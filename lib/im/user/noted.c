@@ -3,7 +3,7 @@
 #include "im/internal.h"
 
 struct scan {
-    struct wk_buf text; /* repeated (str uid, u64 conn, u8 flag) */
+    struct wk_buf text; /* repeated (str uid, u64 conn, u8 flag, str device) */
     size_t n;
     const uint64_t *known;
     size_t n_known;
@@ -43,6 +43,7 @@ static int noted_keep_row(void *arg, wkim_slice key, wkim_slice value)
     wk_buf_str(&s->text, uid);
     wk_buf_u64(&s->text, conn);
     wk_buf_u8(&s->text, value.n ? value.p[0] : 0);
+    wk_buf_str(&s->text, value.n ? wk_slice(value.p + 1, value.n - 1) : value);
     s->n++;
     return s->text.oom ? WKIM_ENOMEM : 0;
 }
@@ -87,6 +88,7 @@ int im_noted_read(struct im_noted **out, struct wk_store *store, uint32_t slot, 
         all->conns[all->n].uid = wk_cursor_str(&c);
         all->conns[all->n].conn = wk_cursor_u64(&c);
         all->conns[all->n].flag = wk_cursor_u8(&c);
+        all->conns[all->n].device_id = wk_cursor_str(&c);
     }
     qsort(all->conns, all->n, sizeof(*all->conns), noted_compare);
     if (noted_make_tallies(all) == WKIM_OK)

@@ -8,7 +8,7 @@
 struct wk_store;
 
 struct im_noted_conn {
-    wkim_slice uid; /* in im_noted.text */
+    wkim_slice uid, device_id; /* in im_noted.text */
     uint64_t conn;  /* im_conn_of */
     uint8_t flag;
     bool taken;     /* it counts here no more */

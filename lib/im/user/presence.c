@@ -5,6 +5,7 @@
 #include <wkim/channel.h>
 #include "base/limits.h"
 #include "im/channel/channel.h"
+#include "im/device_rows.h"
 #include "im/owner/owner.h"
 #include "im/refusal.h"
 
@@ -112,7 +113,7 @@ void im_users_drop_all(struct im_slot *is)
     }
 }
 
-static void presence_end(struct im_slot *is, struct im_login *l)
+static void presence_end(struct im_slot *is, struct im_login *l, uint8_t close)
 {
     const struct im_user *u = l->user;
 
@@ -120,7 +121,7 @@ static void presence_end(struct im_slot *is, struct im_login *l)
     if (!l->coming)
         presence_tell_online(is->im, u, l, false);
     if (l->status)
-        im_status_gone(l);
+        im_status_gone(l, close);
     presence_free_login(is, l);
 }
 
@@ -133,22 +134,30 @@ enum wk_call_result im_gone_handle(struct im_slot *is, struct wk_call *c)
     struct im_login *l = im_login_find(is, u, conn);
 
     if (l)
-        presence_end(is, l);
+        presence_end(is, l, wk_cursor_left(&cur) ? wk_cursor_u8(&cur) : IM_CLOSE_LOST);
     return WK_CALL_DONE;
 }
 
 /* A kicked connection no longer counts as online. */
-static void presence_kick(struct im_slot *is, struct im_login *l, const char *text,
-                          uint32_t delay_ms, bool silent, struct wk_call *waiting)
+static void presence_kick(struct im_slot *is, struct im_login *l, struct im_kick kick,
+                          struct wk_call *waiting)
 {
     im_login_set(l, l->coming, true, l->send_ban);
-    im_login_kick(is, l, text, delay_ms, silent, waiting);
+    im_login_kick(is, l, kick, waiting);
 }
 
 static void presence_push_out(struct im_slot *is, struct im_login *old, bool by_same_device)
 {
-    presence_kick(is, old, by_same_device ? "" : "login in other device", KICK_DELAY_MS,
-                  by_same_device, NULL);
+    const bool as_version_3 = is->im->opt.version3;
+    const struct im_kick replaced = { .delay_ms = as_version_3 ? 0 : KICK_DELAY_MS,
+                                      .silent = true,
+                                      .replaced = true };
+    const struct im_kick conflict = {
+        .text = wk_str(as_version_3 ? "presence_conflict" : "login in other device"),
+        .delay_ms = KICK_DELAY_MS
+    };
+
+    presence_kick(is, old, by_same_device ? replaced : conflict, NULL);
 }
 
 /* Only connections of the same device flag are touched. */
@@ -181,7 +190,8 @@ bool im_user_gate(struct im_slot *is, const struct im_command *cmd, struct wk_ch
         im_login_ban(is, l, bans ? NULL : cmd->call);
     }
     if (flags & WKIM_CHANNEL_FLAG_BAN)
-        im_lock_out(is, key.id, IM_ALL_DEVICES, IM_LOSS_BAN);
+        im_lock_out(is, key.id,
+                    &(struct im_lockout){ .loss = IM_LOSS_BAN, .flag = IM_ALL_DEVICES });
     if (bans)
         im_lease_await(is, key.id, cmd->call);
     return --cmd->call->number[1] == 0;
@@ -192,6 +202,7 @@ bool im_user_gate(struct im_slot *is, const struct im_command *cmd, struct wk_ch
 /* What a connection says of itself (IM_LOGIN), or its node (IM_GATHER). */
 struct comer {
     wkim_slice uid, device_id, token;
+    wkim_slice claim; /* the device of its JWT, unless device_id names the same */
     uint64_t conn, number;
     uint64_t index; /* applied when it was let in */
     uint64_t expires_ms; /* of its token; 0: never */
@@ -239,7 +250,8 @@ static bool presence_over_quota(struct im_slot *is, wkim_slice uid)
     return u && u->n_logins >= max;
 }
 
-static enum im_refusal presence_admit(struct im_slot *is, struct comer *who)
+/* The claim borrows from `grant`. */
+static enum im_refusal presence_admit(struct im_slot *is, struct comer *who, struct im_grant *grant)
 {
     struct wk_row_channel person;
 
@@ -248,15 +260,19 @@ static enum im_refusal presence_admit(struct im_slot *is, struct comer *who)
     if (wk_slice_eq(who->device_id, WK_LIT(IM_SYSTEM_DEVICE)) ||
         wk_slice_eq(who->uid, WK_LIT(WKIM_SYSTEM_UID)))
         return IM_REFUSED_SYSTEM_ACCOUNT;
-    const struct im_credentials login = { who->uid, who->token, wk_slot_shard(is->slot)->wall_ms,
-                                          who->flag, NULL };
-    struct im_grant grant;
-    const enum im_refusal why = im_authenticate(is, &login, &grant);
+    const struct im_credentials login = { .uid = who->uid,
+                                          .token = who->token,
+                                          .now_ms = wk_slot_shard(is->slot)->wall_ms,
+                                          .device_flag = who->flag,
+                                          .device_id = im_device_of(who->device_id) };
+    const enum im_refusal why = im_authenticate(is, &login, grant);
     if (why != IM_PERMITTED)
         return why;
-    who->level = grant.level;
-    who->any_flag = grant.any_flag;
-    who->expires_ms = grant.expires_ms;
+    who->level = grant->level;
+    who->any_flag = grant->any_flag;
+    who->expires_ms = grant->expires_ms;
+    if (grant->device_len && !wk_slice_eq(im_grant_device(grant), login.device_id))
+        who->claim = im_grant_device(grant);
     if (im_channel_row(is, WKIM_CHANNEL_PERSON, who->uid, &person) != WKIM_OK)
         return IM_REFUSED_CHANNEL_UNREADABLE;
     who->send_ban = person.send_ban;
@@ -269,7 +285,7 @@ static enum im_refusal presence_admit(struct im_slot *is, struct comer *who)
 
 static struct im_login *presence_enter(struct im_slot *is, const struct comer *who)
 {
-    struct im_login *l = wk_calloc(1, sizeof(*l) + who->device_id.n);
+    struct im_login *l = wk_calloc(1, sizeof(*l) + who->device_id.n + who->claim.n);
     struct im_user *u = l ? presence_user_get(is, who->uid) : NULL;
 
     if (!u) {
@@ -289,6 +305,9 @@ static struct im_login *presence_enter(struct im_slot *is, const struct comer *w
     l->device_len = (uint16_t)who->device_id.n;
     if (who->device_id.n)
         memcpy(l->device, who->device_id.p, who->device_id.n);
+    l->claim_len = (uint8_t)who->claim.n;
+    if (who->claim.n)
+        memcpy(l->device + l->device_len, who->claim.p, who->claim.n);
     if (im_login_link(is, l) != WKIM_OK) {
         presence_free_login(is, l);
         return NULL;
@@ -328,20 +347,23 @@ static void presence_forget_earlier(struct im_slot *is, const struct comer *who)
     struct im_login *l = im_login_find(is, u, who->conn);
 
     if (l)
-        presence_end(is, l);
+        presence_end(is, l, IM_CLOSE_LOST);
 }
 
 enum wk_call_result im_login_admit(struct im_slot *is, struct wk_call *c)
 {
     struct comer who;
+    struct im_grant grant;
     enum im_refusal why = IM_REFUSED_UID;
 
     if (presence_decode_comer(&who, wk_blob_slice(c->in)) == WKIM_OK) {
         presence_forget_earlier(is, &who);
-        why = presence_admit(is, &who);
+        why = presence_admit(is, &who, &grant);
     }
-    if (who.expires_ms)
+    if (who.expires_ms || who.claim.n)
         wk_buf_u64(&c->out, who.expires_ms);
+    if (who.claim.n)
+        wk_buf_str(&c->out, who.claim);
     who.number = ++is->login_no;
     struct im_login *l = why == IM_PERMITTED && !c->out.oom ? presence_enter(is, &who) : NULL;
     if (why == IM_PERMITTED && !l)
@@ -356,7 +378,7 @@ enum wk_call_result im_login_admit(struct im_slot *is, struct wk_call *c)
     c->number[0] =
         (uint64_t)(who.level | who.send_ban << 8 | who.any_flag << 9) | slot.applied << 16;
     c->number[1] = who.number;
-    if (im_pending_wanted(is->im, IM_PENDING_ONLINESTATUS))
+    if (im_status_is_wanted(is->im))
         return im_status_login(is, l, c, presence_end_login);
     presence_end_login(is, l, true);
     return WK_CALL_DONE;
@@ -379,8 +401,10 @@ static bool presence_next_row(struct wk_cursor *c, struct comer *who)
     who->send_ban = bits & 2;
     who->any_flag = bits & 4;
     who->device_id = wk_cursor_str(c);
+    if (bits & 8)
+        who->claim = wk_cursor_str(c);
     return !c->bad && wkim_uid_check(who->uid) == WKIM_ID_FINE &&
-           who->device_id.n <= WK_ID_BYTES_MAX;
+           who->device_id.n <= WK_ID_BYTES_MAX && who->claim.n <= WKIM_DEVICE_ID_BYTES_MAX;
 }
 
 /* The node missed what it was told of the client. */
@@ -392,7 +416,7 @@ static void presence_tell_again(struct im_slot *is, struct im_login *l, const st
         return;
     }
     if (l->kicked && !who->kicked)
-        im_login_kick(is, l, "", 0, true, NULL);
+        im_login_kick(is, l, (struct im_kick){ .silent = true }, NULL);
     if (l->send_ban != who->send_ban)
         im_login_ban(is, l, NULL);
 }
@@ -460,7 +484,9 @@ static int presence_settle_all_kicks(struct im_slot *is)
     return rc;
 }
 
-static int presence_hear(struct im_slot *is, struct im_holder *h, const struct comer *who)
+/* `farewell` is room for that of a sign-out. */
+static int presence_hear(struct im_slot *is, struct im_holder *h, const struct comer *who,
+                         struct wk_buf *farewell)
 {
     const struct im_user *u = im_user_find(is, who->uid);
     struct im_login *l = im_login_find(is, u, who->conn);
@@ -473,16 +499,18 @@ static int presence_hear(struct im_slot *is, struct im_holder *h, const struct c
     }
     int rc = im_channel_row(is, WKIM_CHANNEL_PERSON, who->uid, &person);
     if (rc == WKIM_OK && !who->kicked) {
-        const struct im_earlier_login earlier = { who->uid, who->index, who->flag, who->any_flag,
-                                                  person.ban };
-        rc = im_lockout_since(is, &earlier, &loss);
+        const wkim_slice device = who->claim.n ? who->claim : im_device_of(who->device_id);
+        const struct im_earlier_login earlier = { who->uid,      who->index, who->flag,
+                                                  who->any_flag, person.ban, device };
+        wk_buf_clear(farewell);
+        rc = im_lockout_since(is, &earlier, &loss, farewell);
     }
     if (rc != WKIM_OK)
         return rc;
     l = presence_enter(is, who);
     if (!l)
         return WKIM_ENOMEM;
-    if (im_pending_wanted(is->im, IM_PENDING_ONLINESTATUS) &&
+    if (im_status_is_wanted(is->im) &&
         im_status_heard(is, l) != WKIM_OK) {
         presence_take_out(is, l);
         presence_free_login(is, l);
@@ -498,7 +526,7 @@ static int presence_hear(struct im_slot *is, struct im_holder *h, const struct c
     im_login_set(l, false, who->kicked || missed, person.send_ban);
     presence_tell_again(is, l, who);
     if (loss)
-        im_lock_out_login(is, l, loss);
+        im_lock_out_login(is, l, loss, wk_buf_slice(farewell));
     if (!missed && l->user->n_logins > 1) /* one that missed something is gone, perhaps */
         l->user->kicks_unsettled = true;
     return WKIM_OK;
@@ -518,7 +546,7 @@ static void presence_end_unheard(struct im_slot *is, struct im_user *u, const st
             l->holder == h && (h->off || (!l->heard && !l->coming && l->number <= login_no));
         l->heard = false;
         if (goes)
-            presence_end(is, l); /* the last one takes the user with it */
+            presence_end(is, l, IM_CLOSE_LOST); /* the last one takes the user with it */
         l = next;
     }
 }
@@ -538,12 +566,15 @@ static void presence_end_all_unheard(struct im_slot *is, const struct im_holder 
 int im_logins_heard(struct im_slot *is, struct im_holder *h, uint64_t login_no, wkim_slice rows)
 {
     struct wk_cursor c = wk_cursor(rows);
+    struct wk_buf farewell = WK_BUF_INIT;
     struct comer who;
     int rc = WKIM_OK;
 
     wk_count(&is->count->reregistered, 1);
     while (rc == WKIM_OK && presence_next_row(&c, &who))
-        rc = im_conn_node(who.conn) == h->node ? presence_hear(is, h, &who) : WKIM_EPROTO;
+        rc = im_conn_node(who.conn) == h->node ? presence_hear(is, h, &who, &farewell)
+                                               : WKIM_EPROTO;
+    wk_buf_fini(&farewell);
     if (rc == WKIM_OK && wk_cursor_left(&c))
         rc = WKIM_EPROTO;
     if (rc == WKIM_OK)
@@ -576,6 +607,16 @@ void im_logins_lost(struct im_slot *is, struct im_holder *h)
 
 /* ---- questions ------------------------------------------------------------------------------- */
 
+static void presence_put_session(struct wk_buf *out, const struct im_login *l, uint64_t position)
+{
+    const struct im_device_item item = { .uid = presence_uid(l->user),
+                                         .id = im_login_signed_in_as(l),
+                                         .flag = l->flag,
+                                         .conn = l->conn };
+
+    im_device_item_add(out, &item, position);
+}
+
 enum wk_call_result im_online_handle(struct im_slot *is, struct wk_call *c)
 {
     struct wk_cursor cur = wk_cursor(wk_blob_slice(c->in));
@@ -593,7 +634,9 @@ enum wk_call_result im_online_handle(struct im_slot *is, struct wk_call *c)
             continue;
         WK_LIST_EACH(it, tmp, &u->logins) {
             const struct im_login *l = presence_login_at(it);
-            if (!l->kicked)
+            if (!l->kicked && c->op == IM_SESSIONS)
+                presence_put_session(&c->out, l, position);
+            else if (!l->kicked)
                 im_row_a(&c->out, uid, l->flag, position, im_conn_id(l->conn));
         }
     }
@@ -617,6 +660,23 @@ bool im_logins_may_be_unlisted(const struct im_slot *is, uint64_t node)
     return false;
 }
 
+/* Node 0 and IM_ANY_FLAG stand for any. */
+static bool presence_is_session(const struct im_login *l, uint64_t id, uint64_t node, uint64_t flag)
+{
+    return im_conn_id(l->conn) == id && (!node || im_conn_node(l->conn) == node) &&
+           (flag == IM_ANY_FLAG || l->flag == flag);
+}
+
+static size_t presence_count_sessions(const struct im_user *u, uint64_t id, uint64_t node,
+                                      uint64_t flag)
+{
+    size_t count = 0;
+
+    for (const struct wk_list *n = u ? u->logins.next : NULL; n && n != &u->logins; n = n->next)
+        count += presence_is_session(presence_login_at(n), id, node, flag);
+    return count;
+}
+
 /* It leaves no row for the next leader, so it succeeds only when the node has heard of it. */
 enum wk_call_result im_conn_kick_handle(struct im_slot *is, struct wk_call *c)
 {
@@ -632,15 +692,24 @@ enum wk_call_result im_conn_kick_handle(struct im_slot *is, struct wk_call *c)
     if (cur.bad)
         return WK_CALL_DONE;
     const bool ban = wk_cursor_left(&cur) && wk_cursor_u8(&cur);
-    const char *text = ban ? IM_BAN_TEXT : "server kick";
+    const struct im_kick kick = { .text = wk_str(ban ? IM_BAN_TEXT : "server kick"),
+                                  .delay_ms = silent ? 0 : KICK_DELAY_MS,
+                                  .silent = silent };
+    struct im_session_end end = { .flag = IM_ANY_FLAG };
+    const bool signs_out = im_session_end_next(&end, &cur);
+    if (cur.bad || (signs_out && presence_count_sessions(u, conn, node, end.flag) > 1)) {
+        c->code = cur.bad ? WKIM_EPROTO : WKIM_ECONFLICT;
+        return WK_CALL_DONE;
+    }
     c->number[1] = 1; /* so that answers that come at once do not end it */
     for (const struct wk_list *n = u ? u->logins.next : NULL; n && n != &u->logins; n = n->next) {
         struct im_login *l = presence_login_at(n);
-        if (im_conn_id(l->conn) != conn || (node && im_conn_node(l->conn) != node))
+        if (!presence_is_session(l, conn, node, end.flag))
             continue;
         found = l;
         /* Also one that is kicked already: its node may not have heard of that. */
-        presence_kick(is, l, text, silent ? 0 : KICK_DELAY_MS, silent, c);
+        l->locked_out |= signs_out;
+        presence_kick(is, l, signs_out ? im_kick_for(IM_LOSS_SIGN_OUT, end.farewell) : kick, c);
     }
     if (found ? presence_may_be_untold(found) : im_logins_may_be_unlisted(is, node))
         c->code = WKIM_EUNKNOWN;

@@ -108,19 +108,26 @@ static int revoke_find_latest(struct im_slot *is, wkim_slice uid,
     return rc;
 }
 
+/* Adds the two rows that apply to every JWT, unless the slot is known to have none such. */
+static void revoke_add_own(const struct im_slot *is, struct im_revoked_flags *flags, uint8_t flag)
+{
+    if (!is->revoked.loaded || im_revoked_flags_has(&is->revoked, flag))
+        revoke_add_flag(flags, flag);
+    if (!is->revoked.loaded || im_revoked_flags_has(&is->revoked, IM_ALL_DEVICES))
+        revoke_add_flag(flags, IM_ALL_DEVICES);
+}
+
 int im_revocation_find(struct im_slot *is, wkim_slice uid, uint8_t flag, bool any_flag,
                        uint64_t *ms)
 {
     struct im_revoked_flags flags = { 0 };
+    const int rc = im_revoked_flags_load(is);
 
-    if (any_flag) {
-        const int rc = im_revoked_flags_load(is);
-        if (rc != WKIM_OK)
-            return rc;
+    if (rc != WKIM_OK)
+        return rc;
+    if (any_flag)
         flags = is->revoked;
-    }
-    revoke_add_flag(&flags, flag);
-    revoke_add_flag(&flags, IM_ALL_DEVICES);
+    revoke_add_own(is, &flags, flag);
     return revoke_find_latest(is, uid, &flags, ms);
 }
 
@@ -134,22 +141,48 @@ void im_revocation_prefetch(struct im_slot *is, wkim_slice uid, uint8_t flag)
     struct im_revoked_flags flags = is->revoked;
     uint64_t ms;
 
-    revoke_add_flag(&flags, flag);
-    revoke_add_flag(&flags, IM_ALL_DEVICES);
+    revoke_add_own(is, &flags, flag);
     (void)revoke_find_latest(is, uid, &flags, &ms);
+}
+
+static int revoke_load_in_round(struct im_slot *is, wkim_slice key, uint64_t *ms)
+{
+    wkim_slice pending = { 0 };
+    const int rc = im_round_get(is, IM_ROUND_REVOKED, key, &pending);
+    struct wk_cursor c = wk_cursor(pending);
+
+    *ms = wk_cursor_u64(&c);
+    return rc == WKIM_ENOTFOUND ? revoke_load(is, key, ms) : rc;
+}
+
+int im_revocation_in_round(struct im_slot *is, wkim_slice uid, uint8_t flag, uint64_t *ms)
+{
+    const int flags[] = { flag, IM_ALL_DEVICES };
+    struct wk_buf key = WK_BUF_INIT;
+    int rc = WKIM_OK;
+
+    *ms = 0;
+    for (size_t i = 0; rc == WKIM_OK && i < 2; i++) {
+        uint64_t one = 0;
+
+        wk_buf_clear(&key);
+        rc = revoke_key(&key, uid, flags[i]);
+        if (rc == WKIM_OK)
+            rc = revoke_load_in_round(is, wk_buf_slice(&key), &one);
+        if (one > *ms)
+            *ms = one;
+    }
+    wk_buf_fini(&key);
+    return rc;
 }
 
 /* Keeps the later time, so that neither a slow clock nor an old bundle revives a token. */
 static int revoke_raise(struct im_slot *is, struct wk_txn *txn, wkim_slice key, uint64_t ms)
 {
     struct wk_buf value = WK_BUF_INIT;
-    wkim_slice pending = { 0 };
-    int rc = im_round_get(is, IM_ROUND_REVOKED, key, &pending);
-    struct wk_cursor c = wk_cursor(pending);
-    uint64_t before = wk_cursor_u64(&c);
+    uint64_t before;
+    int rc = revoke_load_in_round(is, key, &before);
 
-    if (rc == WKIM_ENOTFOUND)
-        rc = revoke_load(is, key, &before);
     if (rc != WKIM_OK || before >= ms)
         return rc;
     wk_buf_u64(&value, ms);

@@ -8,12 +8,18 @@
  * looks for such when it begins, and when another node has named its clients or is written off.
  *
  * Back-ends believe the counts of the last string.  So they are taken when a command is proposed,
- * each time: its place in the log is its place among the strings. */
+ * each time: its place in the log is its place among the strings.
+ *
+ * From level 10, the same commands write the items of user.session.status (session_news.h). */
 #include "im/user/user.h"
 #include "im/queue_rows.h"
 #include "base/be64.h"
+#include "im/device_rows.h"
+#include "im/level.h"
+#include "im/owner/owner.h"
 #include "im/refusal.h"
 #include "im/user/noted.h"
+#include "im/user/session_news.h"
 #include "store/txn.h"
 
 #define RETRY_MS 500
@@ -30,16 +36,32 @@ struct im_status {
     enum state state;
     bool under_way;         /* the call: this is not freed before it ends */
     uint64_t gone_ms;       /* Unix time */
+    uint8_t close;          /* enum im_close */
+    struct wk_buf farewell; /* of a kick */
 };
 
-struct entry {
-    uint8_t online, flag;
-    uint64_t now_ms, node, conn, device_count, user_count;
-    wkim_slice uid;
-};
+/* Returns enum im_status_event, or-ed. */
+static uint8_t status_events(struct im *im)
+{
+    const uint8_t online = im_pending_wanted(im, IM_PENDING_ONLINESTATUS) ? IM_STATUS_ONLINE : 0;
+
+    if (!im_pending_wanted(im, IM_PENDING_SESSION))
+        return online;
+    if (im_level(im) >= WK_LEVEL_10)
+        return online | IM_STATUS_SESSION;
+    if (!atomic_exchange(&im->session_level_logged, true))
+        wk_log(im->opt.log, WK_LOG_WARN, "im", "webhook_not_sent",
+               "reason=\"user.session.status needs feature level 10: run `wkim-server upgrade`\"");
+    return online;
+}
+
+bool im_status_is_wanted(struct im *im)
+{
+    return status_events(im);
+}
 
 /* The layout is in ops.def. */
-static struct wk_blob *status_encode(const struct entry *e)
+static struct wk_blob *status_encode(const struct im_status_entry *e)
 {
     struct wk_buf b = WK_BUF_INIT;
 
@@ -51,6 +73,8 @@ static struct wk_blob *status_encode(const struct entry *e)
     wk_buf_u64(&b, e->device_count);
     wk_buf_u64(&b, e->user_count);
     wk_buf_str(&b, e->uid);
+    if (e->news.events & IM_STATUS_SESSION)
+        im_session_news_encode(&b, &e->news);
     struct wk_blob *blob = wk_blob_take(&b);
     return blob;
 }
@@ -68,7 +92,7 @@ static void status_patch_counts(struct wk_blob *b, uint64_t device_count, uint64
     wk_put_be64(b->p + 34, user_count);
 }
 
-static int status_decode(struct entry *e, wkim_slice in)
+static int status_decode(struct im_status_entry *e, wkim_slice in)
 {
     struct wk_cursor c = wk_cursor(in);
 
@@ -80,6 +104,8 @@ static int status_decode(struct entry *e, wkim_slice in)
     e->device_count = wk_cursor_u64(&c);
     e->user_count = wk_cursor_u64(&c);
     e->uid = wk_cursor_str(&c);
+    e->news = (struct im_session_news){ .events = IM_STATUS_ONLINE };
+    (void)im_session_news_next(&e->news, &c);
     return c.bad || wkim_uid_check(e->uid) != WKIM_ID_FINE ? WKIM_EPROTO : WKIM_OK;
 }
 
@@ -103,47 +129,69 @@ static int status_is_noted(struct im_slot *is, wkim_slice key, bool *noted)
     return rc == WKIM_ENOTFOUND ? WKIM_OK : rc;
 }
 
-static void status_write(struct im_slot *is, struct wk_txn *txn, uint64_t id, wkim_slice key,
-                         const struct entry *e, wkim_slice row)
+/* A row of IM_TABLE_PRESENT is the flag, and for user.session.status the device. */
+static int status_write(struct im_slot *is, struct wk_txn *txn, uint64_t id, wkim_slice key,
+                        const struct im_status_entry *e)
 {
-    if (e->online)
-        wk_row_put(txn, wk_slot_id(is->slot), IM_TABLE_PRESENT, key, wk_slice(&e->flag, 1));
-    else
+    struct wk_buf present = WK_BUF_INIT, online = WK_BUF_INIT, session = WK_BUF_INIT;
+
+    wk_buf_u8(&present, e->flag);
+    wk_buf_bytes(&present, e->news.device_id.p, e->news.device_id.n);
+    if (e->news.events & IM_STATUS_ONLINE) {
+        im_queued_text_encode(&online,
+                              &(struct im_queued_text){ .now_ms = e->now_ms, .text = e->uid });
+        wk_buf_printf(&online, "-%u-%u-%llu-%llu-%llu", e->flag, e->online,
+                      (unsigned long long)e->conn, (unsigned long long)e->device_count,
+                      (unsigned long long)e->user_count);
+    }
+    if (e->news.events & IM_STATUS_SESSION) {
+        im_queued_text_encode(&session, &(struct im_queued_text){ .now_ms = e->now_ms });
+        im_session_json(&session, e);
+    }
+    const int rc = present.oom || online.oom || session.oom
+                       ? WKIM_ENOMEM
+                       : im_round_put(is, IM_ROUND_PRESENT, key, wk_slice(&e->online, 1));
+    if (rc == WKIM_OK && e->online)
+        wk_row_put(txn, wk_slot_id(is->slot), IM_TABLE_PRESENT, key, wk_buf_slice(&present));
+    else if (rc == WKIM_OK)
         wk_row_delete(txn, wk_slot_id(is->slot), IM_TABLE_PRESENT, key);
-    im_pending_put(is, txn, IM_PENDING_ONLINESTATUS, id, row);
+    if (rc == WKIM_OK && online.n)
+        im_pending_put(is, txn, IM_PENDING_ONLINESTATUS, id, wk_buf_slice(&online));
+    if (rc == WKIM_OK && session.n)
+        im_pending_put(is, txn, IM_PENDING_SESSION, id, wk_buf_slice(&session));
+    wk_buf_fini(&present);
+    wk_buf_fini(&online);
+    wk_buf_fini(&session);
+    return rc;
 }
 
 int im_status_apply(struct im_slot *is, struct wk_txn *txn, const struct im_command *cmd)
 {
-    struct wk_buf key = WK_BUF_INIT, row = WK_BUF_INIT;
-    struct entry e;
+    struct wk_buf key = WK_BUF_INIT;
+    struct im_status_entry e;
     bool noted = false;
 
     if (status_decode(&e, cmd->in) != WKIM_OK)
         return WKIM_OK;
     im_noted_put_key(&key, e.uid, e.node, e.conn);
     int rc = key.oom ? WKIM_ENOMEM : status_is_noted(is, wk_buf_slice(&key), &noted);
-    im_queued_text_encode(&row, &(struct im_queued_text){ .now_ms = e.now_ms, .text = e.uid });
-    wk_buf_printf(&row, "-%u-%u-%llu-%llu-%llu", e.flag, e.online, (unsigned long long)e.conn,
-                  (unsigned long long)e.device_count, (unsigned long long)e.user_count);
-    if (rc == WKIM_OK && row.oom)
-        rc = WKIM_ENOMEM;
-    if (rc == WKIM_OK && noted != e.online) {
-        rc = im_round_put(is, IM_ROUND_PRESENT, wk_buf_slice(&key), wk_slice(&e.online, 1));
-        if (rc == WKIM_OK)
-            status_write(is, txn, cmd->id, wk_buf_slice(&key), &e, wk_buf_slice(&row));
-    }
+    if (rc == WKIM_OK && noted != e.online)
+        rc = status_write(is, txn, cmd->id, wk_buf_slice(&key), &e);
     wk_buf_fini(&key);
-    wk_buf_fini(&row);
     return rc;
 }
 
 bool im_status_applied(struct im_slot *is, const struct im_command *cmd)
 {
-    struct entry e;
+    struct im_status_entry e;
 
-    if (status_decode(&e, cmd->in) == WKIM_OK)
-        im_pending_tell(is, IM_PENDING_ONLINESTATUS, im_quota_of(is->im, e.uid)->cls);
+    if (status_decode(&e, cmd->in) != WKIM_OK)
+        return true;
+    const enum wk_class cls = im_quota_of(is->im, e.uid)->cls;
+    if (e.news.events & IM_STATUS_ONLINE)
+        im_pending_tell(is, IM_PENDING_ONLINESTATUS, cls);
+    if (e.news.events & IM_STATUS_SESSION)
+        im_pending_tell(is, IM_PENDING_SESSION, cls);
     return true;
 }
 
@@ -153,12 +201,13 @@ static void status_free(struct im_status *st)
 {
     wk_list_remove(&st->link);
     wk_call_fini(&st->call);
+    wk_buf_fini(&st->farewell);
     wk_free(st);
 }
 
-static struct entry status_entry(const struct im_status *st)
+static struct im_status_entry status_entry(const struct im_status *st)
 {
-    struct entry e;
+    struct im_status_entry e;
 
     (void)status_decode(&e, wk_blob_slice(st->call.in)); /* status_encode has made it */
     return e;
@@ -167,7 +216,7 @@ static struct entry status_entry(const struct im_status *st)
 /* Only connections count whose -0- is still to come. */
 static void status_count(struct im_status *st)
 {
-    const struct entry e = status_entry(st);
+    const struct im_status_entry e = status_entry(st);
     const struct im_user *u = im_user_find(st->is, e.uid);
     uint64_t of_flag = u ? im_user_count_flag(u, e.flag, true) : 0, of_user = u ? u->n_statuses : 0;
 
@@ -187,11 +236,28 @@ static void status_propose(struct im_status *st)
 /* Whether the node has asked for the same login again, which now has the row. */
 static bool status_is_replaced(const struct im_status *st)
 {
-    const struct entry e = status_entry(st);
+    const struct im_status_entry e = status_entry(st);
     const struct im_login *l =
         im_login_find(st->is, im_user_find(st->is, e.uid), im_conn_of(e.node, e.conn));
 
     return l && l->status;
+}
+
+/* Without memory, the command stays as it is, and does not say why the connection has ended. */
+static void status_add_close(struct im_status *st)
+{
+    struct im_status_entry e = status_entry(st);
+
+    e.news.events = status_events(st->is->im);
+    if (!(e.news.events & IM_STATUS_SESSION))
+        return;
+    e.news.close = st->close;
+    e.news.farewell = st->farewell.oom ? WK_LIT("") : wk_buf_slice(&st->farewell);
+    struct wk_blob *in = status_encode(&e);
+    if (!in)
+        return;
+    wk_blob_unref(st->call.in);
+    st->call.in = in;
 }
 
 static void status_leave(struct im_status *st)
@@ -200,6 +266,7 @@ static void status_leave(struct im_status *st)
         status_free(st);
         return;
     }
+    status_add_close(st);
     status_patch_end(st->call.in, st->gone_ms);
     st->state = LEAVING;
     status_propose(st);
@@ -276,8 +343,10 @@ static void status_answered(struct wk_call *c)
         status_left(st);
 }
 
-static struct im_status *status_new(struct im_slot *is, const struct entry *e)
+static struct im_status *status_new(struct im_slot *is, struct im_status_entry *e,
+                                    wkim_slice device_id)
 {
+    e->news = (struct im_session_news){ .events = status_events(is->im), .device_id = device_id };
     struct im_status *st = wk_calloc(1, sizeof(*st));
     struct wk_blob *in = st ? status_encode(e) : NULL;
 
@@ -296,13 +365,13 @@ static struct im_status *status_new(struct im_slot *is, const struct entry *e)
 enum wk_call_result im_status_login(struct im_slot *is, struct im_login *l, struct wk_call *c,
                                     im_status_end *end)
 {
-    struct entry e = { .online = 1,
-                       .flag = l->flag,
-                       .now_ms = wk_slot_shard(is->slot)->wall_ms,
-                       .node = im_conn_node(l->conn),
-                       .conn = im_conn_id(l->conn),
-                       .uid = wk_slice(l->user->uid, l->user->uid_len) };
-    struct im_status *st = status_new(is, &e);
+    struct im_status_entry e = { .online = 1,
+                                 .flag = l->flag,
+                                 .now_ms = wk_slot_shard(is->slot)->wall_ms,
+                                 .node = im_conn_node(l->conn),
+                                 .conn = im_conn_id(l->conn),
+                                 .uid = wk_slice(l->user->uid, l->user->uid_len) };
+    struct im_status *st = status_new(is, &e, im_login_signed_in_as(l));
 
     if (!st) {
         end(is, l, false);
@@ -318,10 +387,25 @@ enum wk_call_result im_status_login(struct im_slot *is, struct im_login *l, stru
     return WK_CALL_PENDING;
 }
 
-void im_status_gone(struct im_login *l)
+/* The first kick counts, as it does for the connection. */
+void im_status_kicked(const struct im_login *l, const struct im_kick *kick)
 {
     struct im_status *st = l->status;
 
+    if (!st || st->close)
+        return;
+    st->close = kick->replaced ? IM_CLOSE_REPLACED : IM_CLOSE_KICKED;
+    if (!kick->silent)
+        im_farewell_encode(&st->farewell,
+                           &(struct im_farewell){ .code = kick->code, .text = kick->text });
+}
+
+void im_status_gone(struct im_login *l, uint8_t close)
+{
+    struct im_status *st = l->status;
+
+    if (!st->close)
+        st->close = close;
     l->status = NULL;
     st->login = NULL;
     st->gone_ms = wk_slot_shard(st->is->slot)->wall_ms;
@@ -334,11 +418,11 @@ int im_status_heard(struct im_slot *is, struct im_login *l)
     /* This leader let it in, so it has also told its end: the goodbye overtook the list. */
     if (l->number >> 32 == is->login_no >> 32)
         return WKIM_OK;
-    struct entry e = { .flag = l->flag,
-                       .node = im_conn_node(l->conn),
-                       .conn = im_conn_id(l->conn),
-                       .uid = wk_slice(l->user->uid, l->user->uid_len) };
-    struct im_status *st = status_new(is, &e);
+    struct im_status_entry e = { .flag = l->flag,
+                                 .node = im_conn_node(l->conn),
+                                 .conn = im_conn_id(l->conn),
+                                 .uid = wk_slice(l->user->uid, l->user->uid_len) };
+    struct im_status *st = status_new(is, &e, im_login_signed_in_as(l));
 
     if (!st)
         return WKIM_ENOMEM;
@@ -363,7 +447,7 @@ static int status_read_noted(struct im_slot *is)
         return WKIM_ENOMEM;
     n = 0;
     for (const struct wk_list *it = is->statuses.next; it != &is->statuses; it = it->next) {
-        const struct entry e = status_entry(WK_CONTAINER(it, struct im_status, link));
+        const struct im_status_entry e = status_entry(WK_CONTAINER(it, struct im_status, link));
         known[n++] = im_conn_of(e.node, e.conn);
     }
     const int rc = im_noted_read(&noted, wk_slot_store(is->slot), wk_slot_id(is->slot), known, n);
@@ -393,11 +477,11 @@ static int status_end_noted(struct im_slot *is)
             any_left = true;
             continue;
         }
-        struct entry e = { .flag = c->flag,
-                           .node = im_conn_node(c->conn),
-                           .conn = im_conn_id(c->conn),
-                           .uid = c->uid };
-        struct im_status *st = status_new(is, &e);
+        struct im_status_entry e = { .flag = c->flag,
+                                     .node = im_conn_node(c->conn),
+                                     .conn = im_conn_id(c->conn),
+                                     .uid = c->uid };
+        struct im_status *st = status_new(is, &e, c->device_id);
         if (!st)
             return WKIM_ENOMEM;
         st->gone_ms = wk_slot_shard(is->slot)->wall_ms;

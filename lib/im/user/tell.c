@@ -37,15 +37,17 @@ static void tell_done(struct wk_call *c)
 }
 
 static void tell_node(struct im_slot *is, const struct im_login *l, enum im_tell what,
-                      wkim_slice text, uint32_t delay_ms, struct wk_call *waiting)
+                      struct im_kick kick, struct wk_call *waiting)
 {
     struct wk_buf b = WK_BUF_INIT;
 
     wk_buf_u64(&b, is->login_no);
     wk_buf_u64(&b, l->conn);
     wk_buf_u8(&b, (uint8_t)what);
-    wk_buf_u32(&b, delay_ms);
-    wk_buf_str(&b, text);
+    wk_buf_u32(&b, kick.delay_ms);
+    wk_buf_str(&b, kick.text);
+    if (kick.code && kick.code != WKIM_REASON_KICK)
+        wk_buf_u8(&b, kick.code);
     if (waiting)
         waiting->number[1]++;
     l->holder->telling++;
@@ -62,14 +64,17 @@ static bool tell_is_here(const struct im_login *l)
     return !l->holder || l->holder->here;
 }
 
-void im_login_kick(struct im_slot *is, const struct im_login *l, const char *text,
-                   uint32_t delay_ms, bool silent, struct wk_call *waiting)
+void im_login_kick(struct im_slot *is, const struct im_login *l, struct im_kick kick,
+                   struct wk_call *waiting)
 {
+    if (!kick.code)
+        kick.code = WKIM_REASON_KICK;
+    im_status_kicked(l, &kick);
     if (tell_is_here(l))
-        im_owner_kick(is->im, wk_slot_id(is->slot), l->conn, wk_str(text), delay_ms, silent);
+        im_owner_kick(is->im, wk_slot_id(is->slot), l->conn, kick.code, kick.text, kick.delay_ms,
+                      kick.silent);
     else
-        tell_node(is, l, silent ? IM_TELL_KICK_SILENT : IM_TELL_KICK, wk_str(text), delay_ms,
-                  waiting);
+        tell_node(is, l, kick.silent ? IM_TELL_KICK_SILENT : IM_TELL_KICK, kick, waiting);
 }
 
 void im_login_ban(struct im_slot *is, const struct im_login *l, struct wk_call *waiting)
@@ -77,7 +82,8 @@ void im_login_ban(struct im_slot *is, const struct im_login *l, struct wk_call *
     if (tell_is_here(l))
         im_owner_ban(is->im, wk_slot_id(is->slot), l->conn, l->send_ban, is->login_no);
     else
-        tell_node(is, l, l->send_ban ? IM_TELL_BAN : IM_TELL_NO_BAN, wk_slice(NULL, 0), 0, waiting);
+        tell_node(is, l, l->send_ban ? IM_TELL_BAN : IM_TELL_NO_BAN, (struct im_kick){ 0 },
+                  waiting);
 }
 
 void im_login_refuse(struct im_slot *is, const struct im_login *l)
@@ -85,7 +91,7 @@ void im_login_refuse(struct im_slot *is, const struct im_login *l)
     if (tell_is_here(l))
         im_owner_refuse(is->im, wk_slot_id(is->slot), l->conn);
     else
-        tell_node(is, l, IM_TELL_REFUSE, wk_slice(NULL, 0), 0, NULL);
+        tell_node(is, l, IM_TELL_REFUSE, (struct im_kick){ 0 }, NULL);
 }
 
 void im_login_close(struct im_slot *is, const struct im_login *l)
@@ -93,5 +99,5 @@ void im_login_close(struct im_slot *is, const struct im_login *l)
     if (tell_is_here(l))
         im_owner_close(is->im, wk_slot_id(is->slot), l->conn);
     else
-        tell_node(is, l, IM_TELL_CLOSE, wk_slice(NULL, 0), 0, NULL);
+        tell_node(is, l, IM_TELL_CLOSE, (struct im_kick){ 0 }, NULL);
 }

@@ -2,6 +2,7 @@
 #include "im/user/user.h"
 #include "im/outbox.h"
 #include "im/push_store.h"
+#include "im/user/devices.h"
 #include <wkim/channel.h>
 #include "im/channel/channel.h"
 
@@ -47,13 +48,18 @@ static int user_mark_renewal(struct im_slot *is, struct wk_call *c, const struct
 enum wk_call_result im_token_set_handle(struct im_slot *is, struct wk_call *c)
 {
     struct token t;
-    struct im_channel *person;
 
     c->code = user_decode_token(&t, c->op, wk_blob_slice(c->in));
     if (c->code == WKIM_OK && t.signs_out)
         c->code = user_mark_renewal(is, c, &t);
-    if (c->code == WKIM_OK)
-        c->code = im_channel_get(is, WKIM_CHANNEL_PERSON, t.uid, &person);
+    return c->code == WKIM_OK ? im_token_admit(is, c, t.uid) : WK_CALL_DONE;
+}
+
+enum wk_call_result im_token_admit(struct im_slot *is, struct wk_call *c, wkim_slice uid)
+{
+    struct im_channel *person;
+
+    c->code = im_channel_get(is, WKIM_CHANNEL_PERSON, uid, &person);
     if (c->code != WKIM_OK)
         return WK_CALL_DONE;
     bool ban = person->row.ban, disband = person->row.disband;
@@ -117,6 +123,20 @@ int im_device_put(struct im_slot *is, struct wk_txn *txn, wkim_slice uid,
     return rc;
 }
 
+int im_device_note_flag(struct im_slot *is, struct wk_txn *txn, wkim_slice uid, uint8_t flag,
+                        uint64_t now_ms)
+{
+    struct wk_buf text = WK_BUF_INIT;
+    struct wk_row_device row;
+    const int rc = user_device_get(is, uid, flag, &row, &text);
+
+    wk_buf_fini(&text);
+    if (rc != WKIM_ENOTFOUND)
+        return rc;
+    row = (struct wk_row_device){ .flag = flag, .created_ms = now_ms, .updated_ms = now_ms };
+    return im_device_put(is, txn, uid, &row);
+}
+
 int im_device_delete(struct im_slot *is, struct wk_txn *txn, wkim_slice uid, uint8_t flag)
 {
     struct wk_buf key = WK_BUF_INIT;
@@ -151,13 +171,14 @@ int im_token_set_apply(struct im_slot *is, struct wk_txn *txn, const struct im_c
     wk_buf_fini(&text);
     if (rc != WKIM_OK && rc != WKIM_ENOTFOUND)
         return rc;
-    rc = t.level == WKIM_DEVICE_MASTER ? im_kick_note(is, txn, cmd, t.uid, t.flag) : WKIM_OK;
+    rc = t.level == WKIM_DEVICE_MASTER ? im_kick_note(is, txn, cmd, t.uid, t.flag, WK_LIT(""))
+                                       : WKIM_OK;
     if (rc == WKIM_OK)
         rc = im_device_put(is, txn, t.uid, &row);
     if (rc != WKIM_OK || !replaces || !t.signs_out)
         return rc;
     struct im_push_store registry = { .is = is, .txn = txn, .now_ms = t.now_ms };
-    return im_push_store_end(&registry, cmd, im_push_store_sign_out(&registry, t.uid, t.flag));
+    return im_push_store_end(&registry, cmd, im_push_store_end_shared(&registry, t.uid, t.flag));
 }
 
 bool im_token_set_applied(struct im_slot *is, const struct im_command *cmd)
@@ -167,7 +188,8 @@ bool im_token_set_applied(struct im_slot *is, const struct im_command *cmd)
     if (user_decode_token(&t, cmd->op, cmd->in) == WKIM_OK) {
         im_master_note(is, t.uid);
         if (t.level == WKIM_DEVICE_MASTER)
-            im_lock_out(is, t.uid, t.flag, IM_LOSS_NEW_TOKEN);
+            im_lock_out(is, t.uid,
+                        &(struct im_lockout){ .loss = IM_LOSS_NEW_TOKEN, .flag = t.flag });
     }
     return im_outbox_start(is, cmd);
 }
@@ -182,6 +204,17 @@ static int user_decode_quit(wkim_slice in, wkim_slice *uid, int *flag, uint64_t 
     if (*flag != -1)
         *flag &= 0xff;
     return c.bad || !wk_uid_fits(*uid) ? WKIM_EPROTO : WKIM_OK;
+}
+
+/* What follows the fields of a sign-out that has been decoded. */
+static wkim_slice user_farewell(wkim_slice in)
+{
+    struct wk_cursor c = wk_cursor(in);
+
+    (void)wk_cursor_str(&c);
+    (void)wk_cursor_u32(&c);
+    (void)wk_cursor_u64(&c);
+    return wk_cursor_rest(&c);
 }
 
 /* In the log, -1 stands for app, web and pc; quit_all.c handles the other flags. */
@@ -215,11 +248,14 @@ int im_device_quit_apply(struct im_slot *is, struct wk_txn *txn, const struct im
             rc = im_device_put(is, txn, uid, &row);
         }
         if (rc == WKIM_OK)
-            rc = im_kick_note(is, txn, cmd, uid, (uint8_t)f);
+            rc = im_kick_note(is, txn, cmd, uid, (uint8_t)f, user_farewell(cmd->in));
         wk_buf_fini(&text);
         if (rc != WKIM_OK && rc != WKIM_ENOTFOUND)
             return rc;
     }
+    const int rc = im_devices_drop(is, txn, cmd, uid, flag, user_farewell(cmd->in));
+    if (rc != WKIM_OK)
+        return rc;
     struct im_push_store registry = { .is = is, .txn = txn, .now_ms = now };
     return im_push_store_end(&registry, cmd, im_push_store_sign_out(&registry, uid, flag));
 }
@@ -235,7 +271,7 @@ int im_device_revoke_apply(struct im_slot *is, struct wk_txn *txn, const struct 
     if (rc == WKIM_OK)
         rc = im_revocation_put(is, txn, uid, flag, now);
     for (int f = user_first_flag(flag); rc == WKIM_OK && f <= user_last_flag(flag); f++)
-        rc = im_kick_note(is, txn, cmd, uid, (uint8_t)f);
+        rc = im_kick_note(is, txn, cmd, uid, (uint8_t)f, user_farewell(cmd->in));
     return rc == WKIM_OK ? im_device_quit_apply(is, txn, cmd) : rc;
 }
 
@@ -265,11 +301,15 @@ bool im_device_quit_applied(struct im_slot *is, const struct im_command *cmd)
     const bool revokes_jwts = cmd->op == IM_DEVICE_REVOKE;
     cmd->call->number[1]++; /* so that answers that come at once do not end it */
     if (flag == IM_ALL_DEVICES || revokes_jwts || user_has_device(is, uid, (uint8_t)flag))
-        im_lock_out(is, uid, flag, IM_LOSS_SIGN_OUT);
+        im_lock_out(is, uid,
+                    &(struct im_lockout){ .loss = IM_LOSS_SIGN_OUT,
+                                          .flag = flag,
+                                          .farewell = user_farewell(cmd->in) });
     if (flag == IM_ALL_DEVICES)
         im_quit_all(is, cmd->call, uid, now);
     else if (revokes_jwts)
-        im_lock_out(is, uid, IM_ALL_DEVICES, IM_LOSS_REVOKED);
+        im_lock_out(is, uid,
+                    &(struct im_lockout){ .loss = IM_LOSS_REVOKED, .flag = IM_ALL_DEVICES });
     im_lease_await(is, uid, cmd->call);
     return --cmd->call->number[1] == 0;
 }
@@ -281,7 +321,8 @@ enum wk_call_result im_erased_kick_handle(struct im_slot *is, struct wk_call *c)
 
     c->code = in.bad ? WKIM_EPROTO : WKIM_OK;
     if (!in.bad)
-        im_lock_out(is, uid, IM_ALL_DEVICES, IM_LOSS_ERASURE);
+        im_lock_out(is, uid,
+                    &(struct im_lockout){ .loss = IM_LOSS_ERASURE, .flag = IM_ALL_DEVICES });
     return WK_CALL_DONE;
 }
 
@@ -295,7 +336,7 @@ enum wk_call_result im_user_kick_handle(struct im_slot *is, struct wk_call *c)
     c->code = user_decode_quit(wk_blob_slice(c->in), &uid, &flag, &now);
     if (c->code != WKIM_OK)
         return WK_CALL_DONE;
-    im_lock_out(is, uid, flag, IM_LOSS_SIGN_OUT);
+    im_lock_out(is, uid, &(struct im_lockout){ .loss = IM_LOSS_SIGN_OUT, .flag = flag });
     c->op = IM_DEVICE_QUIT;
     return WK_CALL_PROPOSE;
 }

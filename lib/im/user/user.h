@@ -15,6 +15,22 @@ static inline struct im_user *im_user_find(struct im_slot *is, wkim_slice uid)
 #define IM_ALL_DEVICES (-1) /* in place of a device flag */
 #define IM_BAN_TEXT "the user is banned"
 
+/* The device to which the login belongs (wkim/device.h). */
+static inline wkim_slice im_login_signed_in_as(const struct im_login *l)
+{
+    return l->claim_len ? wk_slice(l->device + l->device_len, l->claim_len)
+                        : im_device_of(im_login_device(l));
+}
+
+/* How a connection is told of its end. */
+struct im_kick {
+    wkim_slice text;
+    uint32_t delay_ms; /* until it is closed */
+    uint8_t code;      /* 0 means WKIM_REASON_KICK. */
+    bool silent;
+    bool replaced; /* by a connection with the same id */
+};
+
 /* lockout.c */
 enum im_loss {
     IM_LOSS_NONE,
@@ -24,17 +40,29 @@ enum im_loss {
     IM_LOSS_ERASURE,
     IM_LOSS_REVOKED /* another device has signed out, and this one's JWT fits every device */
 };
-/* Ends the user's connections with that flag. */
-void im_lock_out(struct im_slot *is, wkim_slice uid, int flag, enum im_loss loss);
-void im_lock_out_login(struct im_slot *is, struct im_login *l, enum im_loss loss);
+struct im_lockout {
+    enum im_loss loss;
+    int flag;            /* or IM_ALL_DEVICES */
+    wkim_slice device;   /* If it is not empty, only this device is meant. */
+    wkim_slice spared;   /* If it is not empty, this device is not meant. */
+    wkim_slice farewell; /* an im_farewell, or empty */
+};
+/* Ends the connections of the user that are meant. */
+void im_lock_out(struct im_slot *is, wkim_slice uid, const struct im_lockout *which);
+void im_lock_out_login(struct im_slot *is, struct im_login *l, enum im_loss loss,
+                       wkim_slice farewell);
+struct im_kick im_kick_for(enum im_loss loss, wkim_slice farewell); /* It borrows the text. */
 /* A connection that an earlier leader let in when the log was applied up to `index`. */
 struct im_earlier_login {
     wkim_slice uid;
     uint64_t index;
     uint8_t flag;
     bool any_flag, is_banned;
+    wkim_slice device;
 };
-int im_lockout_since(struct im_slot *is, const struct im_earlier_login *who, enum im_loss *out);
+/* `farewell` gets that of a sign-out. */
+int im_lockout_since(struct im_slot *is, const struct im_earlier_login *who, enum im_loss *out,
+                     struct wk_buf *farewell);
 /* lease.c */
 enum wk_call_result im_lease_handle(struct im_slot *is, struct wk_call *c);
 uint64_t im_lease_grant(const struct im_slot *is); /* when a lease that is granted now ends */
@@ -84,6 +112,11 @@ void im_logins_lost(struct im_slot *is, struct im_holder *h); /* all of the node
 /* Seen by the commands of the round at once. */
 int im_device_put(struct im_slot *is, struct wk_txn *txn, wkim_slice uid,
                   const struct wk_row_device *row);
+/* Gives the flag a row without a token if it has none.  These rows say which users exist. */
+int im_device_note_flag(struct im_slot *is, struct wk_txn *txn, wkim_slice uid, uint8_t flag,
+                        uint64_t now_ms);
+/* Lets the command of a new token into the log, unless the user is banned or disbanded. */
+enum wk_call_result im_token_admit(struct im_slot *is, struct wk_call *c, wkim_slice uid);
 enum wk_call_result im_token_set_handle(struct im_slot *is, struct wk_call *c);
 int im_device_delete(struct im_slot *is, struct wk_txn *txn, wkim_slice uid, uint8_t flag);
 int im_token_set_apply(struct im_slot *is, struct wk_txn *txn, const struct im_command *cmd);
@@ -101,6 +134,8 @@ enum im_refusal im_authenticate(struct im_slot *is, const struct im_credentials 
 int im_revocation_get(struct im_slot *is, wkim_slice uid, int flag, uint64_t *ms);
 int im_revocation_put(struct im_slot *is, struct wk_txn *txn, wkim_slice uid, int flag,
                       uint64_t ms);
+/* In apply: the later one of the flag's and that of all devices. */
+int im_revocation_in_round(struct im_slot *is, wkim_slice uid, uint8_t flag, uint64_t *ms);
 /* The latest revocation that applies to a JWT of a login with this flag. */
 int im_revocation_find(struct im_slot *is, wkim_slice uid, uint8_t flag, bool any_flag,
                        uint64_t *ms);
@@ -114,10 +149,17 @@ void im_quit_all(struct im_slot *is, struct wk_call *c, wkim_slice uid, uint64_t
 /* kick.c */
 /* In apply() of TOKEN_SET and DEVICE_QUIT: logins of the device up to now are to end. */
 int im_kick_note(struct im_slot *is, struct wk_txn *txn, const struct im_command *cmd,
-                 wkim_slice uid, uint8_t flag);
+                 wkim_slice uid, uint8_t flag, wkim_slice farewell);
+/* The same for the sign-out of one device.  A master's new token notes that it spares its own. */
+struct im_device_change;
+int im_kick_note_device(struct im_slot *is, struct wk_txn *txn, const struct im_command *cmd,
+                        const struct im_device_change *change);
 /* What has ended the logins of the device since the log was applied up to `index`. */
 int im_kick_since(struct im_slot *is, wkim_slice uid, uint8_t flag, uint64_t index,
-                  enum im_loss *out);
+                  enum im_loss *out, struct wk_buf *farewell);
+/* As that for the login's flag, corrected by the rows of its own device. */
+int im_kick_of_login(struct im_slot *is, const struct im_earlier_login *who, enum im_loss *out,
+                     struct wk_buf *farewell);
 /* system.c */
 int im_system_change_apply(struct im_slot *is, struct wk_txn *txn, const struct im_command *cmd);
 bool im_system_change_applied(struct im_slot *is, const struct im_command *cmd);
@@ -129,8 +171,8 @@ int im_system_new(struct im *im); /* in im_set_cluster */
 void im_system_free(struct im *im);
 /* tell.c: to the connection of the login, whichever node has it.  `waiting`, unless NULL, counts in
  * number[1] the nodes that have yet to hear of it; the last one answers that call. */
-void im_login_kick(struct im_slot *is, const struct im_login *l, const char *text,
-                   uint32_t delay_ms, bool silent, struct wk_call *waiting);
+void im_login_kick(struct im_slot *is, const struct im_login *l, struct im_kick kick,
+                   struct wk_call *waiting);
 /* As l->send_ban says. */
 void im_login_ban(struct im_slot *is, const struct im_login *l, struct wk_call *waiting);
 /* As im_owner_refuse. */
@@ -144,7 +186,10 @@ enum wk_call_result im_live_watch_handle(struct im_slot *is, struct wk_call *c);
 typedef void im_status_end(struct im_slot *is, struct im_login *l, bool counts);
 enum wk_call_result im_status_login(struct im_slot *is, struct im_login *l, struct wk_call *c,
                                     im_status_end *end);
-void im_status_gone(struct im_login *l); /* it is among those of its user no more */
+bool im_status_is_wanted(struct im *im); /* by either of the two events */
+void im_status_kicked(const struct im_login *l, const struct im_kick *kick);
+/* It is among those of its user no more.  close: enum im_close */
+void im_status_gone(struct im_login *l, uint8_t close);
 int im_status_apply(struct im_slot *is, struct wk_txn *txn, const struct im_command *cmd);
 bool im_status_applied(struct im_slot *is, const struct im_command *cmd);
 int im_status_heard(struct im_slot *is, struct im_login *l); /* named by its node; WKIM_ENOMEM */

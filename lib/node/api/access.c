@@ -3,6 +3,7 @@
 #include <stdio.h>
 #include "im/access_requests.h"
 #include "im/refusal.h"
+#include "node/service/checks.h"
 
 int wk_api_target_enforce(struct wk_api_target *t, wkim_slice login_uid, int action, uint16_t op)
 {
@@ -137,19 +138,41 @@ static void access_fill_token(struct wk_api_call *a, struct wkim_reply *r)
                          : im_refused_cause(&(struct im_refused){ .why = why, .code = r->code }));
 }
 
+static int access_check_token(wkim_node *n, const wkim_device_token *t, uint8_t layout,
+                              wkim_queue *q, uint64_t tag)
+{
+    struct wk_buf in = WK_BUF_INIT;
+    int rc = wk_api_ready_uid(n, t->uid);
+
+    if (rc == WKIM_OK)
+        rc = wk_api_check_given("token", t->token.p, t->token.n);
+    if (rc == WKIM_OK)
+        rc = wk_api_check_given("device_id", t->device_id.p, t->device_id.n);
+    if (rc != WKIM_OK)
+        return rc;
+    im_token_check_encode(&in,
+                          &(struct im_token_check){ .uid = t->uid,
+                                                    .device_flag = t->device_flag,
+                                                    .device_id = wk_checks_device(n, t->device_id),
+                                                    .token = t->token });
+    return wk_api_send(n, IM_TOKEN_CHECK, wk_api_slot(n, t->uid), &in, layout, access_fill_token,
+                       wk_slice(NULL, 0), q, tag);
+}
+
 int wkim_token_check(wkim_node *n, wkim_slice uid, wkim_slice token, uint8_t device_flag,
                      wkim_queue *q, uint64_t tag)
 {
     WK_REMOTE_READ(&uid, &token, &device_flag);
-    struct wk_buf in = WK_BUF_INIT;
-    int rc = wk_api_ready_uid(n, uid);
+    const wkim_device_token t = { .uid = uid, .token = token, .device_flag = device_flag };
 
-    if (rc == WKIM_OK)
-        rc = wk_api_check_given("token", token.p, token.n);
-    if (rc != WKIM_OK)
-        return rc;
-    im_token_check_encode(
-        &in, &(struct im_token_check){ .uid = uid, .device_flag = device_flag, .token = token });
-    return wk_api_send(n, IM_TOKEN_CHECK, wk_api_slot(n, uid), &in, WK_REPLY_NONE,
-                       access_fill_token, wk_slice(NULL, 0), q, tag);
+    return access_check_token(n, &t, WK_REPLY_NONE, q, tag);
+}
+
+int wkim_device_token_check(wkim_node *n, const wkim_device_token *t, wkim_queue *q, uint64_t tag)
+{
+    WK_REMOTE_READ(&t);
+    wkim_device_token given;
+    const int rc = WK_SIZED_IN(&given, t, "wkim_device_token");
+
+    return rc == WKIM_OK ? access_check_token(n, &given, WK_REPLY_DEVICE_ITEMS, q, tag) : rc;
 }

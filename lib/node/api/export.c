@@ -13,6 +13,7 @@
 #include "im/event/lane.h"
 #include "im/profile.h"
 #include "im/push_requests.h"
+#include "node/api/bundle_devices.h"
 #include "im/report_requests.h"
 #include "im/skipped.h"
 #include "im/update/update.h"
@@ -234,6 +235,16 @@ static int export_device(void *arg, const struct wk_browse_row *k)
     return rc == WKIM_OK ? export_put(e, &item) : rc;
 }
 
+static int export_put_device(void *arg, const struct wk_item *item)
+{
+    return export_put(arg, item);
+}
+
+static int export_devices(void *arg, const struct wk_browse_row *at)
+{
+    return wk_devices_to_items(at->key, at->u.record, export_put_device, arg);
+}
+
 static int export_system_uid(void *arg, const struct wk_browse_row *k)
 {
     const struct wk_item item = export_item(WK_ITEM_SYSTEM_UID, k);
@@ -411,7 +422,7 @@ static int export_push_devices(void *arg, const struct wk_browse_row *at)
 
     while (rc == WKIM_OK && im_registration_next(&d, &row)) {
         const struct wk_item item = { .kind = WK_ITEM_PUSH_DEVICE, .created_ms = d.registered_ms,
-                                      IM_PUSH_MEMBERS_OF(d) };
+                                      .made_by = d.made_by, IM_PUSH_MEMBERS_OF(d) };
         rc = export_put(arg, &item);
     }
     return row.bad ? WKIM_ECORRUPT : rc;

@@ -5,6 +5,7 @@
 #include "im/event/lane.h"
 #include "im/profile.h"
 #include "im/push_requests.h"
+#include "node/api/bundle_devices.h"
 #include "im/report_requests.h"
 #include "proto/thread_id.h"
 #include "store/browse.h"
@@ -123,8 +124,28 @@ static int compare_message(struct place *p, const struct wk_item *item)
     return rc;
 }
 
+/* A later sign-in or sign-out of the device stays, so the record replaces nothing then. */
+static int compare_own_device(struct place *p, const struct wk_item *item)
+{
+    uint8_t digest[IM_TOKEN_DIGEST_BYTES];
+    struct im_device d;
+
+    if (wk_device_of_item(&d, digest, item))
+        return WKIM_ENOTFOUND;
+    const int rc = wk_row_get(p->store, p->slot, IM_TABLE_DEVICES, item->uid, &p->bytes);
+    const struct im_device_facts here =
+        im_device_facts_of(wk_buf_slice(&p->bytes), (uint8_t)d.flag, d.id);
+
+    p->same = here.own.signed_in_ms > d.signed_in_ms ||
+              (here.own.level == d.level && wk_slice_eq(here.own.digest, d.digest) &&
+               here.own.expires_ms == d.expires_ms);
+    return rc == WKIM_OK && !im_device_is_signed_in(&here) ? WKIM_ENOTFOUND : rc;
+}
+
 static int compare_device(struct place *p, const struct wk_item *item)
 {
+    if (wk_item_is_of_device(item))
+        return compare_own_device(p, item);
     struct wk_row_device r;
     const int rc = wk_device_get(p->store, p->slot, item->uid, (uint8_t)item->device_flag, &r,
                                  &p->bytes);

@@ -16,6 +16,7 @@
 #include "im/update/update.h"
 #include "im/row_forms.h"
 #include "proto/thread_id.h"
+#include "node/api/bundle_devices.h"
 
 #define ROW_BYTES_MAX (WK_WAL_RECORD_BYTES_MAX / 2)
 #define K(kind) (1u << WK_ITEM_##kind)
@@ -28,7 +29,7 @@ int import_report(struct importing *i, const struct wk_item *item, const char *w
     struct wk_item shown = *item;
 
     shown.token = wk_slice(NULL, 0); /* reports end up in terminals and logs */
-    shown.fid = shown.endpoint = shown.auth = shown.token;
+    shown.fid = shown.endpoint = shown.auth = shown.token_sha256 = shown.token;
     if (item->kind == WK_ITEM_RECORD)
         shown.value = wk_slice(NULL, 0);
     if (!i->opt->left_out)
@@ -132,8 +133,24 @@ static void import_times(struct importing *i, const struct wk_item *item)
     wk_buf_u64(&i->row, item->updated_ms);
 }
 
+static int import_own_device(struct importing *i, const struct wk_item *item)
+{
+    uint8_t digest[IM_TOKEN_DIGEST_BYTES];
+    struct im_device d;
+    const char *problem = wk_device_of_item(&d, digest, item);
+
+    if (!problem && i->node && wkim_node_level(i->node) < WK_LEVEL_10)
+        problem = "a single device's token or revocation needs `wkim-server upgrade`";
+    if (problem)
+        return import_leave_out(i, item, problem);
+    im_device_change_put(&i->row, item->uid, &d, WK_LIT(""));
+    return import_put(i, item, IM_IMPORT_OWN_DEVICE);
+}
+
 static int import_device(struct importing *i, const struct wk_item *item)
 {
+    if (wk_item_is_of_device(item))
+        return import_own_device(i, item);
     wk_buf_str(&i->row, item->uid);
     wk_buf_u8(&i->row, (uint8_t)item->device_flag);
     wk_buf_u8(&i->row, item->level);
@@ -146,6 +163,8 @@ static int import_device(struct importing *i, const struct wk_item *item)
 
 static int import_revocation(struct importing *i, const struct wk_item *item)
 {
+    if (wk_item_is_of_device(item))
+        return import_own_device(i, item);
     wk_buf_str(&i->row, item->uid);
     wk_buf_u32(&i->row, item->all_devices ? UINT32_MAX : (uint32_t)item->device_flag);
     wk_buf_u64(&i->row, item->updated_ms);
@@ -563,7 +582,10 @@ static int import_record(struct importing *i, const struct wk_item *item)
 
 static int import_push_device(struct importing *i, const struct wk_item *item)
 {
+    const bool keeps_maker = i->node && wkim_node_level(i->node) >= WK_LEVEL_10 &&
+                             item->made_by.n <= WKIM_DEVICE_ID_BYTES_MAX;
     const struct im_registration d = { .registered_ms = item->created_ms,
+                                       .made_by = keeps_maker ? item->made_by : WK_LIT(""),
                                        IM_PUSH_MEMBERS_OF(*item) };
     const char *problem = im_registration_problem(&d);
 

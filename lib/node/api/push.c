@@ -2,6 +2,8 @@
 #include "node/reply.h"
 #include "im/push_requests.h"
 #include "node/notify/push_address.h"
+#include "node/service/checks.h"
+#include "node/service/device.h"
 
 static void push_encode(struct wk_buf *in, struct im_registration r)
 {
@@ -22,6 +24,12 @@ static void push_encode(struct wk_buf *in, struct im_registration r)
 int wkim_push_register(wkim_node *n, const wkim_push_device *d, wkim_queue *q, uint64_t tag)
 {
     WK_REMOTE_WRITE(&d);
+    return wk_push_register_as(n, d, WK_LIT(""), q, tag);
+}
+
+int wk_push_register_as(wkim_node *n, const wkim_push_device *d, wkim_slice made_by, wkim_queue *q,
+                        uint64_t tag)
+{
     struct wk_buf in = WK_BUF_INIT;
     wkim_push_device device;
     int rc = WK_SIZED_IN(&device, d, "wkim_push_device");
@@ -30,7 +38,10 @@ int wkim_push_register(wkim_node *n, const wkim_push_device *d, wkim_queue *q, u
         rc = wk_api_ready_uid(n, device.uid);
     if (rc != WKIM_OK)
         return rc;
+    if (wk_slice_eq(made_by, device.device_id))
+        made_by = WK_LIT("");
     const struct im_registration r = { .registered_ms = wk_clock_wall_ms(n->clock),
+                                       .made_by = wk_checks_device(n, made_by),
                                        IM_PUSH_MEMBERS_OF(device) };
     const char *problem = im_registration_problem(&r);
     if (!problem)

@@ -2,7 +2,20 @@
 #include "base/limits.h"
 #include "cluster/scatter.h"
 #include "im/answer.h"
+#include "base/level.h"
+#include "node/api/device.h"
 #include "node/service/people.h"
+
+int wk_api_check_token(const wkim_node *n, wkim_slice uid, wkim_slice token)
+{
+    const int rc = wk_api_ready_uid(n, uid);
+
+    if (rc != WKIM_OK)
+        return rc;
+    if (wkim_uid_check(uid) != WKIM_ID_FINE)
+        return wk_refuse(WKIM_EINVAL, "uid is no name that a user may have (wkim_uid_check)");
+    return wk_api_check_bytes("token", token.n, WK_PROTO_STRING_BYTES_MAX);
+}
 
 int wkim_user_token_set(wkim_node *n, wkim_slice uid, wkim_slice token, uint8_t device_flag,
                         uint8_t device_level, wkim_queue *q, uint64_t tag)
@@ -17,12 +30,8 @@ int wkim_user_token_set_expiring(wkim_node *n, wkim_slice uid, wkim_slice token,
 {
     WK_REMOTE_WRITE(&uid, &token, &device_flag, &device_level, &expire_s);
     struct wk_buf in = WK_BUF_INIT;
-    int rc = wk_api_ready_uid(n, uid);
+    const int rc = wk_api_check_token(n, uid, token);
 
-    if (rc == WKIM_OK && wkim_uid_check(uid) != WKIM_ID_FINE)
-        rc = wk_refuse(WKIM_EINVAL, "uid is no name that a user may have (wkim_uid_check)");
-    if (rc == WKIM_OK)
-        rc = wk_api_check_bytes("token", token.n, WK_PROTO_STRING_BYTES_MAX);
     if (rc != WKIM_OK)
         return rc;
     wk_buf_str(&in, uid);
@@ -37,8 +46,8 @@ int wkim_user_token_set_expiring(wkim_node *n, wkim_slice uid, wkim_slice token,
                        WK_REPLY_NONE, NULL, wk_slice(NULL, 0), q, tag);
 }
 
-static int user_quit(wkim_node *n, enum im_op op, wkim_slice uid, int device_flag, wkim_queue *q,
-                     uint64_t tag)
+int wk_api_quit(wkim_node *n, enum im_op op, wkim_slice uid, int device_flag, wkim_slice farewell,
+                wkim_queue *q, uint64_t tag)
 {
     struct wk_buf in = WK_BUF_INIT;
     int rc = wk_api_ready_uid(n, uid);
@@ -52,6 +61,7 @@ static int user_quit(wkim_node *n, enum im_op op, wkim_slice uid, int device_fla
     wk_buf_str(&in, uid);
     wk_buf_u32(&in, (uint32_t)device_flag);
     wk_buf_u64(&in, wk_clock_wall_ms(n->clock));
+    wk_buf_bytes(&in, farewell.p, farewell.n);
     return wk_api_send(n, (uint16_t)op, wk_api_slot(n, uid), &in, WK_REPLY_NONE, NULL,
                        wk_slice(NULL, 0), q, tag);
 }
@@ -60,13 +70,13 @@ int wkim_user_device_quit(wkim_node *n, wkim_slice uid, int device_flag, wkim_qu
                           uint64_t tag)
 {
     WK_REMOTE_WRITE(&uid, &device_flag);
-    return user_quit(n, IM_DEVICE_QUIT, uid, device_flag, q, tag);
+    return wk_api_quit(n, IM_DEVICE_QUIT, uid, device_flag, WK_LIT(""), q, tag);
 }
 
 int wkim_user_kick(wkim_node *n, wkim_slice uid, int device_flag, wkim_queue *q, uint64_t tag)
 {
     WK_REMOTE_WRITE(&uid, &device_flag);
-    return user_quit(n, IM_USER_KICK, uid, device_flag, q, tag);
+    return wk_api_quit(n, IM_USER_KICK, uid, device_flag, WK_LIT(""), q, tag);
 }
 
 int wkim_user_devices(wkim_node *n, wkim_slice uid, wkim_queue *q, uint64_t tag)
@@ -158,6 +168,9 @@ int wkim_user_online(wkim_node *n, const wkim_slice *uids, size_t n_uids, wkim_q
         rc = user_gather_new(&g, n, WK_REPLY_ONLINE, q, tag);
     if (rc != WKIM_OK)
         return rc;
+    const bool names_devices = wkim_node_level(n) >= WK_LEVEL_10 || wk_cluster_is_alone(n->cluster);
+    if (names_devices)
+        g->layout = WK_REPLY_DEVICE_ITEMS;
     for (size_t i = 0; i < n_uids; i++) {
         if (!wk_uid_fits(uids[i]))
             continue; /* no user can have such a uid */
@@ -165,7 +178,7 @@ int wkim_user_online(wkim_node *n, const wkim_slice *uids, size_t n_uids, wkim_q
         wk_buf_str(b, uids[i]);
         wk_buf_u64(b, i);
     }
-    wk_scatter_send(g->slots, IM_ONLINE, user_gathered, g);
+    wk_scatter_send(g->slots, names_devices ? IM_SESSIONS : IM_ONLINE, user_gathered, g);
     return WKIM_OK;
 }
 
@@ -266,6 +279,16 @@ int wkim_node_conn_kick(wkim_node *n, uint64_t node_id, wkim_slice uid, int64_t 
     return wk_conn_kick(n, node_id, uid, conn_id, silent, false, q, tag);
 }
 
+void wk_api_put_conn_kick(struct wk_buf *in, wkim_slice uid, uint64_t conn_id, uint64_t node_id,
+                          bool silent, bool banned)
+{
+    wk_buf_str(in, uid);
+    wk_buf_u64(in, conn_id);
+    wk_buf_u8(in, silent);
+    wk_buf_u64(in, node_id);
+    wk_buf_u8(in, banned);
+}
+
 int wk_conn_kick(wkim_node *n, uint64_t node_id, wkim_slice uid, int64_t conn_id, bool silent,
                  bool banned, wkim_queue *q, uint64_t tag)
 {
@@ -274,11 +297,7 @@ int wk_conn_kick(wkim_node *n, uint64_t node_id, wkim_slice uid, int64_t conn_id
 
     if (rc != WKIM_OK)
         return rc;
-    wk_buf_str(&in, uid);
-    wk_buf_u64(&in, (uint64_t)conn_id);
-    wk_buf_u8(&in, silent);
-    wk_buf_u64(&in, node_id);
-    wk_buf_u8(&in, banned);
+    wk_api_put_conn_kick(&in, uid, (uint64_t)conn_id, node_id, silent, banned);
     return wk_api_send(n, IM_CONN_KICK, wk_api_slot(n, uid), &in, WK_REPLY_NONE, NULL,
                        wk_slice(NULL, 0), q, tag);
 }

@@ -150,6 +150,22 @@ static void conn_count_end(struct wk_conn *c)
     conn_count_left(c, 0);
 }
 
+static enum im_close conn_close_reason(const struct wk_conn *c)
+{
+    static const enum im_close reasons[WK_CLOSE_REASONS] = {
+        [WK_CLOSE_CLIENT] = IM_CLOSE_PEER,      [WK_CLOSE_IDLE] = IM_CLOSE_IDLE,
+        [WK_CLOSE_KICK] = IM_CLOSE_KICKED,      [WK_CLOSE_PROTOCOL] = IM_CLOSE_PROTOCOL,
+        [WK_CLOSE_REFUSED] = IM_CLOSE_POLICY,   [WK_CLOSE_SLOW] = IM_CLOSE_OVERFLOW,
+        [WK_CLOSE_UNACKED] = IM_CLOSE_OVERFLOW, [WK_CLOSE_MEMORY] = IM_CLOSE_OVERFLOW,
+        [WK_CLOSE_MISSED] = IM_CLOSE_RESYNC,    [WK_CLOSE_CUT_OFF] = IM_CLOSE_RESYNC,
+        [WK_CLOSE_STOP] = IM_CLOSE_STOP,        [WK_CLOSE_ERROR] = IM_CLOSE_ERROR,
+    };
+    const bool has_expired =
+        c->why == WK_CLOSE_IDLE && conn_open_until(c) < c->last_in_ms + c->node->set.idle_ms;
+
+    return has_expired ? IM_CLOSE_EXPIRED : reasons[c->why];
+}
+
 void wk_conn_destroy(struct wk_conn *c)
 {
     if (c->closed)
@@ -161,6 +177,7 @@ void wk_conn_destroy(struct wk_conn *c)
         c->login_offer->done = wk_offer_unref;
     conn_count_end(c);
     wk_conn_untrack_all(c); /* while the leader still has its login */
+    c->im.close = (uint8_t)conn_close_reason(c);
     im_owner_gone(c->node->im, &c->im);
     wk_limit_leave(c);
     wk_limit_release(c);

@@ -123,6 +123,7 @@ bool wk_conn_on_request(void *conn, wkim_slice id, const struct wk_client_reques
                                                .uid = c->im.uid,
                                                .remote = wk_str(c->remote),
                                                .id = id,
+                                               .device_id = im_conn_signed_in_as(&c->im),
                                                .device_flag = c->im.device_flag,
                                                .request = request };
 

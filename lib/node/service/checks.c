@@ -12,8 +12,10 @@
  * the call without waiting for the read.  All steps run on the shard of the call's slot. */
 #include "node/service/checks.h"
 
+#include "base/level.h"
 #include "im/access_requests.h"
 #include "im/charge.h"
+#include "im/device_id.h"
 #include "im/group_requests.h"
 #include "im/history_requests.h"
 #include "im/parent.h"
@@ -205,6 +207,7 @@ static void checks_ask_with_token(struct checks *x)
 
     im_with_token_encode(&in, &(struct im_with_token){ .uid = x->check.uid,
                                                        .device_flag = x->check.device_flag,
+                                                       .device_id = x->check.device_id,
                                                        .token = x->check.token,
                                                        .op = x->api->call.op,
                                                        .request = checks_request(x) });
@@ -433,6 +436,14 @@ bool wk_checks_are_available(const wkim_node *n, bool publishes)
     return !n->im->opt.source.system && !(publishes && wk_stages_enabled(n));
 }
 
+wkim_slice wk_checks_device(const wkim_node *n, wkim_slice device_id)
+{
+    const wkim_slice device = im_device_of(device_id);
+
+    return device.n <= WKIM_DEVICE_ID_BYTES_MAX && wkim_node_level(n) >= WK_LEVEL_10 ? device
+                                                                                     : WK_LIT("");
+}
+
 void wk_checks_begin(struct wk_caller *caller)
 {
     checks_caller = caller;
@@ -471,8 +482,10 @@ bool wk_checks_take(struct wk_api_call *a, bool publishes)
 
     if (!caller)
         return false;
+    const wkim_slice device = wk_checks_device(a->node, caller->device_id);
+    const size_t device_at = caller->uid.n + caller->token.n;
     struct checks *x = wk_checks_are_available(a->node, publishes)
-                           ? wk_calloc(1, sizeof(*x) + caller->uid.n + caller->token.n)
+                           ? wk_calloc(1, sizeof(*x) + device_at + device.n)
                            : NULL;
     if (!x) {
         checks_fail_call(a, WKIM_EDENIED);
@@ -482,6 +495,9 @@ bool wk_checks_take(struct wk_api_call *a, bool publishes)
     memcpy(x->credentials + caller->uid.n, caller->token.p, caller->token.n);
     x->check.uid = wk_slice(x->credentials, caller->uid.n);
     x->check.token = wk_slice(x->credentials + caller->uid.n, caller->token.n);
+    if (device.n)
+        memcpy(x->credentials + device_at, device.p, device.n);
+    x->check.device_id = wk_slice(x->credentials + device_at, device.n);
     x->check.device_flag = caller->device_flag;
     if (publishes)
         x->check.sends_limit = im_charge_for_change(a->node->im, caller->uid).limit;

@@ -15,7 +15,7 @@
 #include <wkim/node.h>
 
 struct wk_caller {
-    wkim_slice uid, token;
+    wkim_slice uid, token, device_id;
     uint8_t device_flag;
     bool used; /* by a call */
 };
@@ -26,6 +26,9 @@ void wk_checks_begin(struct wk_caller *caller); /* borrowed until the end */
 void wk_checks_end(void);
 /* If not, and the code is a retryable one, a slot did not answer, and repeating is of no use. */
 bool wk_checks_passed(const wkim_reply *r);
+
+/* The device that a check names for this id.  It is empty if no such device can be stored. */
+wkim_slice wk_checks_device(const wkim_node *n, wkim_slice device_id);
 
 /* For the calls of the library: whether this thread may prepare one with this operation. */
 int wk_checks_admit(uint16_t op);

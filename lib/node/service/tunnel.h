@@ -13,7 +13,7 @@ struct wk_event;
 struct wk_tunnel_arrival {
     wkim_session *session;
     uint64_t conn_id;
-    wkim_slice uid, remote, id;
+    wkim_slice uid, device_id, remote, id;
     uint8_t device_flag;
     const struct wk_client_request *request; /* NULL: the client asks for the next piece. */
 };

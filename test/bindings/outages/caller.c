@@ -105,6 +105,9 @@ static void write_users_and_records(void)
     CALL(user_token_set, "", other, text, 0, 0);
     CALL(user_token_set_expiring, "", other, text, 1, 0, 60);
     CALL(user_device_quit, "", other, -1);
+    CALL(device_token_set, "",
+         SIZED(wkim_device_token, .uid = other, .device_id = text, .token = text));
+    CALL(device_sign_out, "", SIZED(wkim_sign_out, .uid = other, .device_id = text));
     CALL(user_kick, "", other, -1);
     CALL(user_erase, "", spare);
     CALL(user_system_change, "", 0, &other, 1);
@@ -184,6 +187,7 @@ static void read_the_rest(void)
     CALL(conversation_unread_total, "/user", actor, 1);
     CALL(profiles_get, "/user", actor, SIZED(wkim_profile, .uid = user), 1);
     CALL(user_devices, "", user);
+    CALL(device_list, "", user);
     CALL(push_devices, "", user);
     CALL(store_get, "", user, user);
     CALL(store_scan, "", user, none, none, 0);

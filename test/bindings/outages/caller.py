@@ -53,6 +53,8 @@ def other_calls(node, user, other, group, spare, _first):
         "conversation_read/user": node.conversation_read(user, group, 2, enforce=True, **GROUP),
         "user_token_set": node.token_set(other, "text"),
         "user_token_set_expiring": node.token_set(other, "text", device_flag=1, expire=60),
+        "device_token_set": node.device_token_set(other, "text", "text"),
+        "device_sign_out": node.sign_out(other, device_id="text"),
         "user_device_quit": node.device_quit(other),
         "user_kick": node.kick(other),
         "user_erase": node.erase_user(spare),

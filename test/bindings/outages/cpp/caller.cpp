@@ -80,6 +80,9 @@ void write_users_and_records(wkim::Node &node)
 
     row("user_token_set", node.set_token(other, "text"));
     row("user_token_set_expiring", node.set_expiring_token(other, "text", std::chrono::minutes(1)));
+    row("device_token_set",
+        users.set_device_token({ .uid = other, .device_id = "text", .token = "text" }));
+    row("device_sign_out", users.sign_out(other, "text"));
     row("user_device_quit", users.quit_device(other));
     row("user_kick", node.kick(other));
     row("user_erase", wkim::Operations(node).erase_user(spare));

@@ -97,6 +97,8 @@ func userAndRecordCalls() calls {
 	return calls{
 		"user_token_set":          func() error { return node.SetToken(ctx, other, "text", 0) },
 		"user_token_set_expiring": func() error { return node.SetExpiringToken(ctx, other, "text", 1, false, 60) },
+		"device_token_set":        func() error { return node.SetDeviceToken(ctx, wkim.DeviceToken{UID: other, DeviceID: "text", Token: "text"}) },
+		"device_sign_out":         func() error { return node.SignOut(ctx, wkim.SignOut{UID: other, DeviceID: "text"}) },
 		"user_device_quit":        func() error { return node.QuitDevice(ctx, other, 0) },
 		"user_kick":               func() error { return node.Kick(ctx, other) },
 		"user_erase":              func() error { return node.EraseUser(ctx, spare) },

@@ -57,7 +57,7 @@ static void what_is_for_a_connection_that_went_reaches_nobody(void **state)
     assert_int_equal(conn.events, 1);
     cl_logout(&conn);
     im_owner_event(c.im, slot, id, &e);
-    im_owner_kick(c.im, slot, id, wk_str("out"), 0, false);
+    im_owner_kick(c.im, slot, id, WKIM_REASON_KICK, wk_str("out"), 0, false);
     im_owner_ban(c.im, slot, id, true, 0);
     assert_int_equal(conn.events, 1);
     assert_int_equal(conn.kicks, 0);

@@ -65,7 +65,7 @@ typedef struct wkim_search_query {
     uint64_t allowlist_min, allowlist_below;
     uint64_t denylist_min, denylist_below;
     uint16_t flags_set, flags_clear; /* channels with and without these WKIM_CHANNEL_FLAG_* */
-    uint8_t channel_type;
+    uint8_t channel_type; /* 1 with WKIM_SEARCH_IMPLICIT: channel_id may be a message's recipient */
     uint8_t device_flag;
     uint8_t reserved[2];
 } wkim_search_query;

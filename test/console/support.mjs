@@ -71,6 +71,43 @@ export const support = {
     }
   },
 
+  async one_device_is_signed_out_and_the_other_stays({ site: { cluster }, ui }) {
+    const phones = {};
+    for (const [i, device_id] of [MARKUP, 'phone-2', 'spare'].entries()) {
+      const token = `token-${i}`;
+      await cluster.post('/user/token', { uid: 'dina', token, device_id, device_flag: 1, device_level: 0 });
+      phones[device_id] = new Rpc({ ws: cluster.nodes[i].ws, token: () => token }, 'dina');
+      phones[device_id].connectParams = () => ({ uid: 'dina', token, deviceId: device_id, deviceFlag: 1 });
+    }
+    await phones[MARKUP].connect();
+    await phones['phone-2'].connect();
+    await ui.go('/users?q=dina');
+    await ui.link('dina').click();
+    const devices = ui.card('Devices');
+    await ui.row(/^phone-2WebOnline\d{4}-/, devices).waitFor();
+    await ui.row(/^spareWebOffline/, devices).waitFor();
+    assert.equal(await ui.card('Shared tokens').count(), 0);
+    await devices.scrollIntoViewIfNeeded();
+    await onPhoneToo(ui, 'devices');
+    await ui.act('Sign out device', ui.row(MARKUP, devices));
+    await phones[MARKUP].closed;
+    await ui.row(MARKUP, devices).waitFor({ state: 'detached' });
+    await assert.rejects(phones[MARKUP].connect());
+    assert.equal((await phones['phone-2'].send('bob', PERSON, 'Still here')).result.reasonCode, 1);
+    phones['phone-2'].socket.close();
+    await phones['phone-2'].closed;
+    await ui.go('/user?uid=dina');
+    await ui.row(/^phone-2WebOffline/, devices).waitFor();
+    assert.doesNotMatch(await ui.page.innerText('.page-head'), /Unknown uid|Not signed up/);
+    const belowLevel = { status: 503, headers: { 'X-WK-Upgrade-Needed': '1' }, json: {} };
+    await ui.page.route('**/user/devices?uid=sam', (route) => route.fulfill(belowLevel));
+    await ui.go('/user?uid=sam');
+    await ui.sees('once the cluster has been upgraded', devices);
+    await ui.page.unrouteAll();
+    await ui.go('/audit');
+    await ui.sees(/device_id=.*<img/, ui.row('user/kick'));
+  },
+
   async a_group_is_found_by_name_and_shows_its_url({ site, ui, page }) {
     const { channel_id } = site.club;
     const url = 'https://shop.example.com/orders/17?from=chat&tab=1';

@@ -20,6 +20,8 @@ export class ApiError extends Error {
   constructor(
     readonly status: number,
     message: string,
+    /** The feature waits for a higher feature level. */
+    readonly upgradeNeeded = false,
   ) {
     super(message);
   }
@@ -61,7 +63,7 @@ export async function request(path: string, init: RequestInit = {}): Promise<Res
   });
   if (response.ok) return response;
   if (response.status === 401 && current && current === session.get()) session.set(null);
-  throw new ApiError(response.status, await errorText(response));
+  throw new ApiError(response.status, await errorText(response), response.headers.has('X-WK-Upgrade-Needed'));
 }
 
 export async function get<T>(path: string, params?: Params): Promise<T> {

@@ -1,7 +1,7 @@
 import type { ReactNode } from 'react';
 import { Link } from 'wouter';
 import { post, useApi } from '../lib/api';
-import { channelTypeName, count, date, deviceName } from '../lib/format';
+import { channelTypeName, count, date } from '../lib/format';
 import type { Account } from '../lib/lookup';
 import { t } from '../lib/preferences';
 import { person } from '../lib/profiles';
@@ -11,22 +11,14 @@ import { Action } from '../ui/Action';
 import { Badge, Loaded } from '../ui/feedback';
 import { Card, Page } from '../ui/layout';
 import { List } from '../ui/List';
-import { Reveal } from '../ui/Reveal';
-import { Table } from '../ui/Table';
 import { channelKey, ChannelLink, SlotLink, type ChannelKey } from '../ui/values';
 import { ConnectionList } from './Connections';
+import { Devices, SharedTokens, type SharedToken } from './Devices';
 import { EraseUser, ErasureStatus } from './Erasure';
 import { Members } from './Members';
 import { PrivacyCard, type Privacy } from './Privacy';
 import { ProfileCard } from './Profile';
 import { Refusals } from './Refusals';
-
-interface Device {
-  device_flag: number;
-  device_level: number;
-  has_token: boolean;
-  updated_ms: number;
-}
 
 interface User extends Privacy, Account {
   uid: string;
@@ -34,7 +26,7 @@ interface User extends Privacy, Account {
   slot: number;
   banned: boolean;
   send_banned: boolean;
-  devices: Device[];
+  devices: SharedToken[];
 }
 
 interface Conversation extends ChannelKey {
@@ -43,48 +35,6 @@ interface Conversation extends ChannelKey {
   last_seq: number;
   read_seq: number;
   last_message_ms: number;
-}
-
-function Devices({ user: { uid, devices } }: { user: User }): ReactNode {
-  const token = async ({ device_flag }: Device) =>
-    (await post<{ token: string }>('user/token/reveal', { uid, device_flag })).token;
-  return (
-    <Card title={t('Devices', '设备')}>
-      <Table
-        rows={devices}
-        rowKey={(d) => d.device_flag}
-        empty={t('No devices.', '没有设备。')}
-        columns={[
-          { title: t('Device', '设备'), value: (d) => deviceName(d.device_flag) },
-          {
-            title: t('Level', '级别'),
-            value: (d) => (d.device_level === 1 ? t('Master', '主设备') : t('Secondary', '从设备')),
-          },
-          { title: t('Updated', '更新时间'), value: (d) => date(d.updated_ms) },
-          {
-            title: t('Token', '令牌'),
-            value: (d) => d.has_token,
-            cell: (d) =>
-              d.has_token ? <Reveal grant="token:w" load={() => token(d)} /> : <Badge>{t('Revoked', '已吊销')}</Badge>,
-          },
-        ]}
-        actions={({ device_flag, has_token }) =>
-          has_token && (
-            <Action
-              label={t('Revoke', '吊销')}
-              grant="user:w"
-              target={deviceName(device_flag)}
-              effect={t(
-                'Revokes the token of this device type and closes its connections.',
-                '吊销此类设备的令牌并关闭其连接。',
-              )}
-              run={() => post('user/kick', { uid, device_flag })}
-            />
-          )
-        }
-      />
-    </Card>
-  );
 }
 
 function Conversations({ uid }: { uid: string }): ReactNode {
@@ -181,8 +131,9 @@ export function UserPage(): ReactNode {
           <ErasureStatus uid={uid} inUse={user.signed_up ?? (user.known && !user.banned && !user.send_banned)} />
           <ProfileCard of={person(uid)} />
           <PrivacyCard of={user} />
+          <Devices uid={uid} />
+          <SharedTokens uid={uid} tokens={user.devices} />
           {can('message:r') && <Refusals uid={uid} />}
-          <Devices user={user} />
           {can('connection:r') && (
             <Card title={t('Connections', '连接')}>
               <ConnectionList params={{ uid, exact: 1 }} />

@@ -53,7 +53,7 @@ export function Users(): ReactNode {
               value: status,
               cell: (u) => <Badge tone={u.banned ? 'warn' : u.conn_count ? 'good' : 'neutral'}>{status(u)}</Badge>,
             },
-            { title: t('Devices', '设备'), value: (u) => u.device_count, format: count },
+            { title: t('Kinds of device', '设备类型数'), value: (u) => u.device_count, format: count },
             { title: t('Connections', '连接'), value: (u) => u.conn_count, format: count },
             { title: t('Slot', '槽'), value: (u) => u.slot, cell: (u) => <SlotLink id={u.slot} /> },
             { title: t('Created', '创建时间'), value: (u) => date(u.created_ms) },

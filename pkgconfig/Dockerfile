@@ -1,5 +1,5 @@
 # docker build -f pkgconfig/Dockerfile -t wkim .
-# docs/operations/deployment.md describes the build arguments, mounts and settings.
+# docs/operations/docker.md describes the build arguments, mounts and settings.
 # This file must also work with Docker's classic builder, so it uses no syntax that needs BuildKit.
 ARG BASE=debian:13-slim
 
@@ -55,6 +55,7 @@ WORKDIR /home
 VOLUME /var/lib/wkim
 EXPOSE 5001 5100 5172 5200 5300 5400 11110
 # Asks the default port of the HTTP API; with another httpAddr, use --health-cmd.
+# The check is a single process, because the children of one that has timed out would stay as zombies.
 HEALTHCHECK --interval=10s --timeout=5s --start-period=2m \
-    CMD bash -c 'exec 3<>/dev/tcp/127.0.0.1/5001 && printf "GET /readyz HTTP/1.0\r\n\r\n" >&3 && head -1 <&3 | grep -q " 200 "'
+    CMD ["bash", "-c", "exec 3<>/dev/tcp/127.0.0.1/5001 && printf 'GET /readyz HTTP/1.0\\r\\n\\r\\n' >&3 && read -r _ code _ <&3 && [ $code = 200 ]"]
 ENTRYPOINT ["wkim-server"]

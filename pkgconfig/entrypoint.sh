@@ -2,7 +2,8 @@
 # Entry point of the image, installed under the name of each of its programs. Containers mount their
 # data and configuration in several places, and start as root. This script finds those mounts, gives the
 # data to the server's user, and runs the real program as that user. A command that is run beside the
-# server gets the server's configuration and user. The script warns if a result is not in a volume.
+# server gets the server's configuration and user. The script warns if a result is not in a volume,
+# and refuses such a backup job.
 set -eu
 
 server=/usr/bin/wkim-server
@@ -18,7 +19,7 @@ keeps_files() { [ "$command" = server ] && [ -n "$files" ] && [ -z "$(setting fi
 # Finds the command, and the arguments that say which directories it uses.
 read_arguments() {
     local flag value
-    config='' overrides=() words=() out='' data_option='' online='' dry_run='' listen='' newest=''
+    config='' overrides=() words=() out='' data_option='' online='' dry_run='' listen='' newest='' uses_restic=''
     while [ $# -gt 0 ]; do
         flag=${1%%=*} value=${1#*=}
         case ${1,,} in
@@ -38,6 +39,7 @@ read_arguments() {
             --online) online=1 ;;
             --dry-run) dry_run=1 ;;
             --newest) newest=1 ;;
+            --restic) uses_restic=1 ;;
         esac
         shift
     done
@@ -82,6 +84,8 @@ read_settings() {
     if [ "$command" != init ] && { [ -z "$config" ] || [ "$config" -ef "$server_config" ]; }; then
         config=$server_config options=("${server_overrides[@]}")
     fi
+    # A development server may still be in this script, and then its arguments do not name its folder yet.
+    [ "$server_command" != dev ] || options=(--set "rootDir=${WK_ROOTDIR:-$volume/dev}" "${options[@]}")
     find_config
     [ -z "$config" ] || options+=(--config "$config")
 
@@ -152,6 +156,10 @@ own_directories() {
             chown "$user:$group" "$directory" || warn "cannot give $directory to user $user"
         fi
     done
+    # Root may have brought the configuration back into the volume.
+    if [ -n "$config" ] && [ "${config%/*}" = /var/lib/wkim ]; then
+        find "$config" ! -user "$user" ! -perm -o=r -writable -exec chown --no-dereference "$user:$group" {} +
+    fi
     if [ -n "$root" ]; then
         for directory in "$root" "$data" "$logs" "$(setting backup.dir)"; do
             own_directory "$directory" || warn "cannot give $directory to user $user"
@@ -170,23 +178,41 @@ choose_user() {
     # These commands use old data, backups and bundles in mounts that belong to root or to a user of the
     # host. They keep root's access to files, so that those mounts need not change their owner.
     case $command in
-        import | export | restore | check-backup | wkim-backup | wkim-restore | wkim-from-v3 | wkim-convert)
+        import | export | restore | check-backup | wkim-backup | wkim-restore | wkim-from-v3 | wkim-convert | restic)
             if "${as_user[@]}" "${keep_access[@]}" true 2>/dev/null; then
                 as_user+=("${keep_access[@]}")
             fi ;;
     esac
 }
 
+# Prints restic's repository if it is a folder. Its options win over its variables.
+restic_folder() {
+    local repository=${RESTIC_REPOSITORY:-} file=${RESTIC_REPOSITORY_FILE:-}
+    while [ $# -gt 0 ]; do
+        case $1 in
+            -r | --repo) repository=${2:-} ;;
+            --repo=* | -r=*) repository=${1#*=} ;;
+            -r?*) repository=${1#-r} ;;
+            --repository-file) file=${2:-} ;;
+            --repository-file=*) file=${1#*=} ;;
+        esac
+        shift
+    done
+    [ -n "$repository" ] || [ ! -r "$file" ] || repository=$(<"$file")
+    if [[ $repository = local:* || ! $repository =~ ^[a-z0-9]+: ]]; then echo "${repository#local:}"; fi
+}
+
 # Prints where the command leaves its result, if it has one.
 result_path() {
-    [ -z "$dry_run" ] || return 0
+    [ -z "$dry_run$newest" ] || return 0
     case $command in
         server | import | wkim-restore) echo "$data" ;;
         restore) [ -n "$online" ] || echo "${data_option:-$data}" ;;
         dev) echo "$root" ;;
         init | export | wkim-from-v3 | wkim-convert) echo "$out" ;;
         backup) [ "${words[1]:-}" = - ] || setting backup.dir ;;
-        wkim-backup) [ -n "$newest" ] || echo "${words[0]:-}" ;;
+        wkim-backup) if [ -n "$uses_restic" ]; then restic_folder "$@"; else echo "${words[0]:-}"; fi ;;
+        restic) restic_folder "$@" ;;
     esac
 }
 
@@ -203,9 +229,17 @@ warn_if_not_kept() {
     export WKIM_NOT_KEPT=$path
 }
 
+# A job that succeeded into the container would silence the alerts, and its backups would go with the next upgrade.
+refuse_job() {
+    local reason="$WKIM_NOT_KEPT lies inside the container, so no backup was made. Mount a folder of the host, as at /backups, and use a path in it"
+    warn "$reason"
+    [ "$command" = restic ] || "${as_user[@]}" /usr/bin/wkim-backup "${options[@]}" "${overrides[@]}" --failed "$reason" || true
+    exit 1
+}
+
 # wkim-restore has moved the data aside, and has not yet replaced it. Only its own commands may reach the server.
 keep_closed() {
-    local key address reason="a restore has not finished: repeat it (docs/operations/deployment.md#if-a-restore-fails)"
+    local key address reason="a restore has not finished: repeat it (docs/operations/docker.md#if-a-restore-fails)"
     case $command in
         status | backup | wkim-backup) [ -n "$newest" ] || { warn "$reason" && exit 1; } ;;
         server)
@@ -220,7 +254,7 @@ keep_closed() {
 
 program=${0##*/}
 case ${1:-} in
-    wkim-server | wkim-backup | wkim-restore | wkim-from-v3 | wkim-convert | wkim-compare | wkim-capacity | wkload) program=$1 && shift ;;
+    wkim-server | wkim-backup | wkim-restore | wkim-from-v3 | wkim-convert | wkim-compare | wkim-capacity | wkload | restic) program=$1 && shift ;;
 esac
 read_running_server
 read_arguments "$@"
@@ -245,8 +279,9 @@ if [[ $command =~ ^(dev|init)$ && -z $listen ]]; then
     warn "ports on the container's loopback cannot be published: to publish them, add --listen 0.0.0.0"
 fi
 if keeps_files; then (warn_if_not_kept "$files"); fi
-result=$(result_path)
+result=$(result_path "$@")
 [ -z "$result" ] || warn_if_not_kept "$result"
+[[ -z ${WKIM_NOT_KEPT:-} || ! $command =~ ^(wkim-backup|restic)$ ]] || refuse_job
 
 # Our options come before the caller's, which therefore win, except over those that keep the server closed.
 exec "${as_user[@]}" "/usr/bin/$program" "${options[@]}" "$@" "${closed[@]}"

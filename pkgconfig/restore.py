@@ -1,6 +1,6 @@
 #!/usr/bin/env python3
 """Replaces the data of a stopped container with a backup, and keeps the old data beside it.
-See docs/operations/deployment.md.
+See docs/operations/docker.md.
 
 The backup is verified before anything changes. From then on until the restore has succeeded, the server takes
 no connections from outside its container. After a failure, repeat the command."""
@@ -16,6 +16,7 @@ import sys
 import time
 from collections.abc import Iterator
 from contextlib import contextmanager
+from datetime import UTC, datetime
 from pathlib import Path
 
 # The real programs, because the entry point has already chosen the user and the configuration.
@@ -25,17 +26,39 @@ BACKUPS = Path("/backups")
 # dataDir after that is only the remains of an earlier attempt.
 GATE, CLOSED, CLEARED = "RESTORE_PENDING", "closed\n", "cleared\n"
 RESTORABLE = 0, 3  # With 3, the backup lacks attachments or has damaged ones, and the rest can be restored.
+LAST_BACKUP = "LAST_BACKUP"  # This file in dataDir says when the newest good backup began, in Unix milliseconds.
 
 
 class Failure(Exception):
     pass
 
 
-def output_of(*command: str | Path, good: tuple[int, ...] = (0,)) -> str:
+def output_of(*command: str | Path) -> str:
     done = subprocess.run(command, stdin=subprocess.DEVNULL, stdout=subprocess.PIPE, text=True, check=False)
-    if done.returncode not in good:
+    if done.returncode:
         raise Failure(f"{Path(command[0]).name} {command[1]} has failed")
     return done.stdout
+
+
+def verify(backup: Path, *options: str) -> str:
+    """Shows the report of check-backup while it comes, and returns it."""
+    report = ""
+    with subprocess.Popen([SERVER, "check-backup", backup, *options], stdin=subprocess.DEVNULL, stdout=subprocess.PIPE,
+                          stderr=subprocess.STDOUT, text=True) as check:
+        for line in check.stdout or ():
+            print(line, end="", file=sys.stderr)
+            report += line
+    if check.returncode not in RESTORABLE:
+        raise Failure("wkim-server check-backup has failed")
+    return report
+
+
+def in_backups(name: str) -> Path:
+    path = BACKUPS if name == "backups" else BACKUPS / name.removeprefix("./").removeprefix("backups/")
+    if not path.exists():
+        raise Failure(f"{path} does not exist in the container, which sees only the folder that is mounted at {BACKUPS}. "
+                      "Name a backup in that folder, as backups/NAME")
+    return path
 
 
 def sync_folder(folder: Path) -> None:
@@ -66,15 +89,51 @@ class Restore:
         self.args = args
         self.config = [word for path in args.config for word in ("--config", path)]
         self.config += [word for setting in args.set for word in ("--set", setting)]
-        self.files_from = ["--files-from", str(BACKUPS / args.files_from.removeprefix("backups/"))] if args.files_from else []
         lines = output_of(SERVER, "check-config", "-v", *self.config)
         self.settings: dict[str, str] = dict(re.findall(r"(?m)^([\w.]+): (.*?)(?:  # default)?$", lines))
         self.data = Path(self.settings["dataDir"])
         self.gate = Path(self.settings["rootDir"], GATE)
         self.fetched = (BACKUPS if BACKUPS.is_dir() else self.gate.parent) / ".restore-input"
 
-    def choose(self) -> Path:
-        """What comes from elsewhere is saved first, because it is read twice."""
+    def files_from(self) -> list[str]:
+        return ["--files-from", str(in_backups(self.args.files_from))] if self.args.files_from else []
+
+    def has_data(self) -> bool:
+        """What an earlier attempt has left in dataDir does not count."""
+        if not self.data.is_dir() or (self.gate.exists() and self.gate.read_text() == CLEARED):
+            return False
+        return not {each.name for each in self.data.iterdir()} <= {"LOCK", "NEW"}
+
+    def refuse_rehearsal_on_data(self) -> None:
+        if self.args.rehearsal and (self.has_data() or any(self.data.parent.glob(f"{self.data.name}.old.*"))):
+            raise Failure("this volume has data, and a rehearsal would replace it. Make the trial copy in a new volume, with "
+                          "`docker run`, as docs/operations/docker.md#rehearse-a-restore shows")
+
+    def last_backup(self) -> int:
+        """When this node's cluster last began a good backup, in Unix seconds. It is 0 if that is unknown, or comes from a wrong clock."""
+        try:
+            seconds = int((self.data / LAST_BACKUP).read_text()) // 1000
+        except (OSError, ValueError):
+            return 0
+        return seconds if 0 < seconds <= time.time() else 0
+
+    def refuse_outdated(self, report: str) -> None:
+        """A newer backup lies elsewhere, as on a disk that is not mounted."""
+        last = datetime.fromtimestamp(max([self.last_backup(), *self.args.last_backup]), UTC)
+        taken = datetime.fromisoformat(re.findall(r"slots as of (.*) UTC", report)[-1]).replace(tzinfo=UTC)
+        if datetime.fromtimestamp(0, UTC) < taken < last:
+            raise Failure(f"the newest backup here is from {taken:%F %T} UTC, but this server has made one at {last:%F %T} UTC. "
+                          "Look for that one, as on a disk that is not mounted. To restore the older one, name it")
+
+    def refuse_dropping_files(self, report: str) -> None:
+        has_place = self.settings["files.dir"] or self.settings["files.s3.publicUrl"]
+        has_files = re.search(r"(?m)^check-backup: (the backup lacks )?(\d+ attachments|the attachments in the bucket)", report)
+        if has_files and not has_place and not self.args.no_files:
+            raise Failure("the backup has attachments, but this server has neither files.dir nor a bucket. "
+                          "Bring its settings back, or give --no-files to restore only the messages")
+
+    def choose(self) -> tuple[Path, bool]:
+        """Returns the backup, and whether the caller has named it. What comes from elsewhere is saved first, because it is read twice."""
         source: str | None = self.args.source
         if source == "-" or self.args.restic:
             shutil.rmtree(self.fetched, ignore_errors=True)
@@ -84,20 +143,23 @@ class Restore:
             else:
                 with (self.fetched / "cluster.backup").open("wb") as file:
                     shutil.copyfileobj(sys.stdin.buffer, file)
-            return self.fetched
-        path = BACKUPS / source.removeprefix("./").removeprefix("backups/") if source not in (None, "backups") else BACKUPS
+            return self.fetched, source not in (None, "latest")
+        path = in_backups(source or "backups")
         if path == BACKUPS or any(path.glob("auto-*Z")):
-            return Path(output_of(BACKUP, "--newest", path).removesuffix("\n"))
-        return path
+            return Path(output_of(BACKUP, "--newest", path).removesuffix("\n")), False
+        return path, True
 
     def check(self, *, is_cluster: bool) -> Path:
         if os.path.ismount(self.data):
             raise Failure(f"{self.data} is a mount point, so its data cannot be moved aside. Mount the folder above it")
         if not is_cluster and any(self.settings[f"cluster.{key}"].strip('[]"') for key in ("initNodes", "seed")):
             raise Failure("this is a node of a cluster, and all its nodes are restored together. With Compose, run restore.sh")
-        backup = self.choose()
-        report = output_of(SERVER, "check-backup", backup, *self.files_from, good=RESTORABLE)
-        print(report, end="", file=sys.stderr)
+        self.refuse_rehearsal_on_data()
+        backup, is_named = self.choose()
+        report = verify(backup, *self.files_from())
+        self.refuse_dropping_files(report)
+        if not is_named:
+            self.refuse_outdated(report)
         slots = re.findall(r"has all (\d+) slots", report)[-1]
         if is_cluster and slots != self.settings["cluster.slotCount"]:
             raise Failure(f"the backup has {slots} slots: set WK_CLUSTER_SLOTCOUNT to that on all nodes")
@@ -125,8 +187,8 @@ class Restore:
 
     def clear(self) -> None:
         with self.stopped():
-            is_cleared = self.gate.exists() and self.gate.read_text() == CLEARED
-            if is_cleared or {each.name for each in self.data.iterdir()} <= {"LOCK", "NEW"}:
+            self.refuse_rehearsal_on_data()
+            if not self.has_data():
                 self.set_gate(CLEARED)
                 remains = self.data.with_name(".restore-remains")
                 shutil.rmtree(remains, ignore_errors=True)
@@ -139,7 +201,7 @@ class Restore:
             print(f"wkim-restore: the old data is now in {old}", file=sys.stderr)
 
     def fill(self, backup: Path, *how: str) -> None:
-        options = [*how, *self.files_from, *self.config]
+        options = [*how, *self.files_from(), *self.config]
         options += [] if self.args.skip_seq is None else ["--skip-seq", str(self.args.skip_seq)]
         options += ["--no-files"] if self.args.no_files else []
         options += ["--rehearsal"] if self.args.rehearsal else []
@@ -152,7 +214,10 @@ class Restore:
 
     def run(self) -> None:
         step = self.args.step
-        if step == "check":
+        if step == "inspect":
+            self.refuse_rehearsal_on_data()
+            print(self.last_backup())
+        elif step == "check":
             print(self.check(is_cluster=True))
         elif step == "clear":
             self.clear()
@@ -181,12 +246,13 @@ def main() -> int:
     files.add_argument("--files-from", metavar="DIR", help="take the attachments from this folder")
     files.add_argument("--no-files", action="store_true", help="leave the attachments out")
     parser.add_argument("--skip-seq", type=skip_count, metavar="N", help="as for wkim-server restore")
-    parser.add_argument("--rehearsal", action="store_true", help="as for wkim-server restore")
+    parser.add_argument("--rehearsal", action="store_true", help="make a trial copy, in a volume without data")
     parser.add_argument("-c", "--config", action="append", default=[], metavar="FILE")
     parser.add_argument("--set", action="append", default=[], metavar="KEY=VALUE")
     # examples/cluster/restore.sh takes the steps one by one, on several nodes.
-    parser.add_argument("--step", choices=("check", "clear", "fill", "open"), help=argparse.SUPPRESS)
+    parser.add_argument("--step", choices=("inspect", "check", "clear", "fill", "open"), help=argparse.SUPPRESS)
     parser.add_argument("--checked", type=Path, help=argparse.SUPPRESS)
+    parser.add_argument("--last-backup", type=int, action="append", default=[], help=argparse.SUPPRESS)
     try:
         Restore(parser.parse_args()).run()
     except (Failure, OSError) as error:

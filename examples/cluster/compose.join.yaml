@@ -1,10 +1,7 @@
 # For a cluster that begins with imported data: node1 has the data, and the other nodes join it. With the
-# list of compose.yaml, they could found an empty cluster instead. See docs/operations/deployment.md#move-in.
-# It follows compose.public.yaml, and opens no HTTP API if that is left out.
+# list of compose.yaml, they could found an empty cluster instead. See docs/operations/compose.md#move-in.
 x-join: &join
   WK_CLUSTER_INITNODES: ""
-  WK_HTTPOPEN: "false"
-  WK_CLUSTER_JOINTOKEN: ${JOIN_TOKEN:?set it to a random secret}
 
 services:
   node1:

@@ -1,4 +1,4 @@
-# See docs/operations/deployment.md.
+# See docs/operations/kubernetes.md.
 
 # Required: the image that you built from pkgconfig/Dockerfile, with its tag.
 image: ""
@@ -51,7 +51,7 @@ service:
   type: ClusterIP
   annotations: {}
 
-# To change the size later, see "Grow the volumes" in docs/operations/deployment.md.
+# To change the size later, see "Grow the volumes" in docs/operations/kubernetes.md.
 storage:
   size: 20Gi
   className: ""

@@ -7,13 +7,14 @@ from pathlib import Path
 
 from hosts import ROOT
 
-MANUAL = ROOT / "docs/operations/deployment.md"
+MANUAL = [ROOT / f"docs/operations/{name}.md" for name in ("docker", "compose")]
 BLOCK = re.compile(r"(?ms)^```sh\n(.*?)^```")
-COMMAND = re.compile(r"(?m)(?:^ *(?:[A-Z0-9_]+=\w+ )?|\$\(|&& |until |; do )(docker|kubectl|helm|openssl|cat|cd|grep|ls)(?= )")
+COMMAND = re.compile(r"(?m)(?:^ *|\$\(|&& (?:\{ )?|^\{ |; do )(?:[A-Z0-9_]+=\w+ )?(docker|kubectl|helm|openssl|cat|cd|grep|ls|sed|[\w./]+\.sh)(?=\s)")
 
 
 def blocks(heading: str) -> list[str]:
-    return BLOCK.findall(re.findall(rf"(?ms)^##+ {heading}\n(.*?)^##", MANUAL.read_text())[0])
+    (section,) = re.findall(rf"(?ms)^##+ {heading}\n(.*?)^#+ ", "".join(page.read_text() for page in MANUAL) + "# The end")
+    return BLOCK.findall(section)
 
 
 def with_each_failure(block: str) -> Iterator[str]:
@@ -23,15 +24,11 @@ def with_each_failure(block: str) -> Iterator[str]:
 
 
 def paste_command(block: str, folder: Path) -> list[str]:
-    """Pastes the block into an interactive shell, which goes on after a failure. `fail` makes the file `folder`/failed.
-
-    A loop that waits after the failure would never end, so the reader presses Ctrl-C there."""
+    """Pastes the block into an interactive shell, which goes on after a failure. `fail` makes the file `folder`/failed."""
     mark = shlex.quote(str(folder / "failed"))
     (folder / "failed").unlink(missing_ok=True)
     (folder / "pasted").write_text(f"""unset HISTFILE
 fail() {{ : >{mark}; return 1; }}
-sleep() {{ [ ! -e {mark} ] || kill -INT $BASHPID; command sleep "$@"; }}
 {block}exit 0
 """)
-    # A background job inherits an ignored SIGINT.
-    return ["sh", "-c", 'exec env --default-signal=INT setsid --wait bash --norc --noediting -i <"$0" 2>&1', str(folder / "pasted")]
+    return ["sh", "-c", 'exec setsid --wait bash --norc --noediting -i <"$0" 2>&1', str(folder / "pasted")]

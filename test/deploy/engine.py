@@ -3,14 +3,16 @@
 Each container is process 1 of its own namespaces, on a fresh overlay of the image and with Docker's default
 capabilities, so only its volumes outlast it. The real Compose reads the example's files. Options that the manual
 does not use are errors. A container with -p has a network of its own, and a relay for each published port,
-which comes from the network's gateway. Two running containers cannot have the same fixed address. Like a newly
+which comes from the network's gateway. Two running containers cannot have the same fixed address, and one without a fixed address gets
+the first free one. A container that has died is not started again. Like a newly
 installed Docker, `network inspect` reports no gateway.
 ENGINE_DIR holds the state, and ENGINE_IMAGE is the folder of the image's files, or its layers with colons between them.
-With ENGINE_SLOW, a new container stands still until the first `exec` has ended, like a server that starts slowly."""
+With ENGINE_SLOW, a new container stands still until the first `exec` has run for two seconds, like a server that starts slowly."""
 
 import argparse
 import asyncio
 import contextlib
+import ipaddress
 import json
 import os
 import secrets
@@ -20,11 +22,14 @@ import subprocess
 import sys
 import tempfile
 from pathlib import Path
+from typing import Any, NoReturn
 
-from example import address_of, compose_config, proxy_command
+from example import NODES, compose_config, proxy_command
 from hosts import PATH, beside, eventually, isolated, run
+from kubernetes_api import TOOLS
 
 CAPABILITIES = "chown dac_override fowner fsetid kill setgid setuid setpcap net_bind_service net_raw sys_chroot mknod"
+GATEWAY = "172.29.51.1"  # All containers here share the example's network.
 
 
 def container(files, config, layer, mounts, command, user="0:0", read_only=False, capabilities=CAPABILITIES):
@@ -62,9 +67,10 @@ def limited(capabilities=CAPABILITIES):
     return ["setpriv", "--bounding-set=" + ",+".join(["-all", *capabilities.split()])]
 
 
-def gateway() -> str:
-    """All containers here share the example's network."""
-    return str(address_of(compose_config()["services"]["nginx"])).rsplit(".", 1)[0] + ".1"
+def refuse(reason: str) -> NoReturn:
+    """The command docker has this exit status for its own failures."""
+    print(f"Error response from daemon: {reason}", file=sys.stderr)
+    sys.exit(125)
 
 
 class Engine:
@@ -76,7 +82,7 @@ class Engine:
         if image == "localhost/wkim":
             return self.files
         file = self.dir / f"{image.replace('/', '-')}.tag"
-        return file.read_text() if file.exists() else sys.exit(f"no such image: {image}")
+        return file.read_text() if file.exists() else refuse(f"no such image: {image}")
 
     def tag(self, image: str, name: str) -> None:
         (self.dir / f"{name.replace('/', '-')}.tag").write_text(self.files_of(image))
@@ -89,7 +95,7 @@ class Engine:
     def hosts_file(self, added: list[str]) -> Path:
         if not added:
             return self.dir / "hosts"
-        entries = (entry.replace("host-gateway", gateway()).split(":", 1) for entry in added)
+        entries = (entry.replace("host-gateway", GATEWAY).split(":", 1) for entry in added)
         file = Path(tempfile.mkdtemp(dir=self.dir), "hosts")
         file.write_text((self.dir / "hosts").read_text() + "".join(f"{address}\t{name}\n" for name, address in entries))
         return file
@@ -101,6 +107,10 @@ class Engine:
             if "/" in source and not Path(source).exists():
                 Path(source).mkdir()
             mounts[target] = Path(source) if "/" in source else self.volume(source, target)
+        for entry in options.mount:
+            kind, source, target, *readonly = (part.split("=")[-1] for part in entry.split(","))
+            assert kind == "bind", entry
+            mounts[f"{target}:ro" if readonly else target] = existing(source)
         for target in self.image["Volumes"].keys() - mounts.keys():
             mounts[target] = self.volume(secrets.token_hex(32), target)
         variables = [*self.image["Env"], "WK_CLUSTER_SLOTCOUNT=8", *env, *options.e]
@@ -120,16 +130,28 @@ class Engine:
         except (OSError, ValueError):
             return None
 
-    def start(self, name, command_line, settings=None):
+    def start(self, name, command_line, settings=None, **more):
         with (self.dir / "logs" / f"{name}.log").open("a") as log:
             process = subprocess.Popen(command_line, stdin=subprocess.DEVNULL, stdout=log, stderr=log)
-        state = {"parent": process.pid, "command_line": command_line, "settings": settings}
+        state = {"parent": process.pid, "command_line": command_line, "settings": settings, **more}
         (self.dir / f"{name}.json").write_text(json.dumps(state))
-        eventually(lambda: self.pid(name), f"process 1 of {name}")
-        status = Path(f"/proc/{self.pid(name)}/comm")
-        eventually(lambda: status.read_text().strip() in ("wkim-server", "nginx"), f"the start of {name}")
+
+        def has_started() -> bool:
+            with contextlib.suppress(OSError):
+                return Path(f"/proc/{self.pid(name)}/comm").read_text().strip() in ("wkim-server", "nginx")
+            return process.poll() is not None
+
+        eventually(has_started, f"the start of {name}")
         if "ENGINE_SLOW" in os.environ:
             os.kill(self.pid(name), signal.SIGSTOP)
+
+    def resume(self, name: str) -> None:
+        """A container keeps the paths that it was made with, and Docker makes a folder that has gone."""
+        state = self.state(name)
+        for volume in (state["settings"] or {}).get("volumes", ()):
+            if volume["type"] == "bind" and not Path(volume["source"]).exists():
+                Path(volume["source"]).mkdir(parents=True)
+        self.start(name, **{key: value for key, value in state.items() if key != "parent"})
 
     def stop(self, *names):
         for pid in filter(None, map(self.pid, names)):
@@ -154,7 +176,7 @@ class Engine:
         """Returns the prefix of a command in a new network, of which only these ports reach the machine's."""
         for network in Path("/run/netns").glob(f"{name}-2[0-9][0-9]"):  # The relays of a removed container still run.
             return ["nsenter", f"--net={network}"]
-        source = gateway()
+        source = GATEWAY
         address = f"{source.rsplit('.', 1)[0]}.{200 + len(list(Path('/run/netns').glob('*')))}"
         run("ip", "address", "replace", f"{source}/24", "dev", "hosts")
         prefix: list[str] = self.network(name, address)
@@ -165,33 +187,57 @@ class Engine:
                                  stdout=subprocess.DEVNULL, stderr=subprocess.DEVNULL)
         return prefix
 
+    def address_for(self, project: dict[str, Any], service: dict[str, Any]) -> str:
+        taken = {self.state(other)["address"] for other in project["services"] if self.pid(other)}
+        if fixed := (service["networks"]["default"] or {}).get("ipv4_address"):
+            return refuse("Address already in use") if fixed in taken else str(fixed)
+        (pool,) = project["networks"]["default"]["ipam"]["config"]
+        # The test's proxy and Prometheus have no network of their own, so their addresses are never free.
+        taken |= {GATEWAY} if "ip_range" in pool else {GATEWAY, "172.29.51.2", "172.29.51.3"}
+        return next(str(each) for each in ipaddress.ip_network(pool.get("ip_range", pool["subnet"])).hosts() if str(each) not in taken)
+
     def service_line(self, project, name, options, command=()):
         service = project["services"][name]
-        if any(self.pid(other) and address_of(self.state(other)["settings"]) == address_of(service) for other in project["services"]):
-            sys.exit("Error response from daemon: Address already in use")
+        address = self.address_for(project, service)
         if name == "nginx":
             return isolated(*proxy_command(service, self.dir / name), {"PATH": PATH})
         volumes = []
-        for volume in service["volumes"]:
-            is_bind = volume["type"] == "bind"
-            volumes.append(f"{volume['source'] if is_bind else project['volumes'][volume['source']]['name']}:{volume['target']}")
-        return self.command_line(service["image"], options, command, variables_of(service), volumes, self.network(name, address_of(service)))
+        for volume in service.get("volumes", ()):
+            if volume["type"] == "bind" and volume["bind"].get("create_host_path") is False:
+                existing(volume["source"])
+            source = volume["source"] if volume["type"] == "bind" else project["volumes"][volume["source"]]["name"]
+            volumes.append(f"{source}:{volume['target']}")
+        return self.command_line(service["image"], options, command, variables_of(service), volumes, self.network("node", address))
 
     def up(self, project, options):
         services = project["services"]
-        names = [name for name in options.words or services if name != "prometheus"]
+        names = [name for name in options.words or services if name != "prometheus" and "profiles" not in services[name]]
+        if any(self.pid(name) and self.state(name)["network"] != project["networks"] for name in services):
+            refuse("the network has changed, and has active endpoints")
         changed = [n for n in names if options.force_recreate or self.state(n).get("settings") != services[n]]
         self.stop(*(() if options.no_recreate else changed))
         for name in names:
-            if options.no_recreate and (kept := self.state(name)):
-                if not self.pid(name):
-                    self.start(name, kept["command_line"], kept["settings"])
-            elif not self.pid(name):
-                self.start(name, self.service_line(project, name, options), services[name])
+            if self.pid(name):
+                continue
+            if options.no_recreate and self.state(name):
+                self.resume(name)
+            else:
+                self.start(name, self.service_line(project, name, options), services[name], project=project["name"],
+                           network=project["networks"], address=self.address_for(project, services[name]))
         for name in names if options.wait else ():
             if check := services[name].get("healthcheck"):
-                command = self.beside(name, ["sh", "-c", check["test"][1]])
-                eventually(lambda command=command: run(*command) == "", f"the health of {name}")
+                kind, *words = check["test"]
+                command = words if kind == "CMD" else ["sh", "-c", *words]
+                eventually(lambda name=name, command=command: run(*self.beside(name, command)) == "", f"the health of {name}")
+
+    def logs(self, names: list[str], count: int) -> None:
+        for name in names or NODES:
+            with contextlib.suppress(FileNotFoundError):
+                print(*(self.dir / "logs" / f"{name}.log").read_text().splitlines()[-count:], sep="\n")
+
+
+def existing(source: str) -> Path:
+    return Path(source) if Path(source).exists() else refuse(f"bind source path does not exist: {source}")
 
 
 async def relay(source: str, address: str, port: int) -> None:
@@ -217,9 +263,10 @@ def variables_of(service):
 
 def parse(arguments):
     parser = argparse.ArgumentParser(prog="docker", allow_abbrev=False)
-    for flag in "-d", "-i", "-T", "--rm", "--wait", "--no-deps", "--force-recreate", "--no-recreate":
+    for flag in "-d", "-i", "-T", "-q", "--rm", "--wait", "--no-deps", "--force-recreate", "--no-recreate":
         parser.add_argument(flag, action="store_true")
-    for option in "-e", "-v", "-p", "-t", "--name", "--entrypoint", "--add-host":
+    for option in "-e", "-v", "-p", "-t", "--name", "--entrypoint", "--add-host", "--mount", "--network", "--restart", "--log-driver", "--tail", \
+                  "--status", "--wait-timeout":
         parser.add_argument(option, action="append", default=[])
     parser.add_argument("words", nargs=argparse.REMAINDER)
     return parser.parse_args(arguments)
@@ -230,11 +277,14 @@ def main(arguments):
         return asyncio.run(relay(arguments[1], arguments[2], int(arguments[3])))
     if arguments[:2] == ["network", "inspect"]:
         return print()
-    engine, files = Engine(), []
-    if is_compose := arguments[0] == "compose":
+    engine, files, project = Engine(), [], None
+    if arguments[0] == "compose":
         arguments = arguments[1:]
-        while arguments[0] == "-f":
+        while arguments[0] in ("-f", "--profile"):
             files, arguments = files + arguments[:2], arguments[2:]
+        if arguments[0] == "config":
+            os.execv(TOOLS / "docker-compose", ["docker-compose", *files, *arguments])
+        project = compose_config(*files, "--profile", "*")
     verb, options = arguments[0], parse(arguments[1:])
     words = options.words
     if verb == "stop":
@@ -243,28 +293,40 @@ def main(arguments):
         engine.stop(*(words if verb == "restart" else ()))
         for name in words:
             if not engine.pid(name):
-                engine.start(name, engine.state(name)["command_line"], engine.state(name)["settings"])
+                engine.resume(name)
         return None
+    if verb == "logs":
+        return engine.logs(words, int(*options.tail))
+    if verb == "ps":
+        assert options.q and options.status == ["running"], arguments
+        return print(*filter(None, map(engine.pid, words)), end="")
     if verb == "tag":
         return engine.tag(*words)
     if verb == "rm":
         return sys.exit("the container is running") if engine.pid(words[0]) else (engine.dir / f"{words[0]}.json").unlink()
     if verb == "up":
-        return engine.up(compose_config(*files), options)
+        return engine.up(project, options)
     if verb == "exec":
+        if project and engine.state(words[0]).get("project") != project["name"]:
+            sys.exit(f"service {words[0]} is not running")
         line = engine.beside(words[0], words[1:])
         if "ENGINE_SLOW" in os.environ:
-            code = subprocess.call(line)
-            os.kill(engine.pid(words[0]), signal.SIGCONT)
-            sys.exit(code)
-    elif verb == "run" and is_compose:
-        line = engine.service_line(compose_config(*files), words[0], options, words[1:])
+            with subprocess.Popen(line) as command:
+                with contextlib.suppress(subprocess.TimeoutExpired):
+                    command.wait(2)
+                os.kill(engine.pid(words[0]), signal.SIGCONT)
+            sys.exit(command.returncode)
+    elif verb == "run" and project:
+        line = engine.service_line(project, words[0], options, words[1:])
     else:
         assert verb == "run", arguments
         network = engine.publish(options.name[0], options.p) if options.p else ()
+        for entry in options.network:
+            pid = engine.pid(entry.removeprefix("container:")) or refuse("cannot join the network of a container that does not run")
+            network = ["nsenter", f"--net=/proc/{pid}/ns/net"]
         line = engine.command_line(words[0], options, words[1:], network=network)
     if options.d:
-        return engine.start(options.name[0], line)
+        return engine.start(options.name[0], line, restart=options.restart)
     os.execvp(line[0], line)
 
 

@@ -5,11 +5,14 @@ import os
 import re
 import shutil
 from pathlib import Path
+from typing import Any
 
 from hosts import PATH, ROOT, HostsTest, eventually, http, run
 from kubernetes_api import TOOLS
 
 EXAMPLE = ROOT / "examples/cluster"
+DEMO = ROOT / "examples/cluster-demo"
+SETTINGS = {"COMPOSE_PROJECT_NAME": "test", "PUBLIC_HOST": "im.example.com", "MANAGER_TOKEN": "manager", "JOIN_TOKEN": "join"}
 NODES = "node1", "node2", "node3"
 PROXY_TOOLS = Path(os.environ.get("PROXY_TOOLS", ROOT / "build/proxies")).resolve()
 DEBIAN = Path("/usr")
@@ -17,6 +20,22 @@ DEBIAN = Path("/usr")
 
 def compose_config(*options, **arguments):
     return json.loads(run(TOOLS / "docker-compose", *options, "config", "--format=json", **arguments))
+
+
+def proxy_service(*overrides: str) -> dict[str, Any]:
+    """The proxy of a public cluster with these further files."""
+    options = [word for name in ("compose.yaml", *overrides) for word in ("-f", name)]
+    service: dict[str, Any] = compose_config(*options, cwd=EXAMPLE, env=SETTINGS)["services"]["nginx"]
+    return service
+
+
+def copy_checkout(to: Path, tree: Path = ROOT) -> Path:
+    """Copies the examples with containers, without the files of a cluster that may run there."""
+    for name in "cluster", "cluster-demo", "monitoring":
+        if (tree / "examples" / name).exists():
+            shutil.copytree(tree / "examples" / name, to / "examples" / name, dirs_exist_ok=True,
+                            ignore=shutil.ignore_patterns(".env", "restic.env", "backups", "old"))
+    return to
 
 
 def address_of(service):
@@ -53,8 +72,8 @@ def proxy_command(service, folder, nginx=DEBIAN):
 
 
 class ExampleTest(HostsTest):
-    def read_example(self, *options, **variables):
-        self.project = compose_config(*options, cwd=EXAMPLE, env=variables)
+    def read_example(self, folder=DEMO):
+        self.project = compose_config(cwd=folder, env={} if folder == DEMO else SETTINGS)
         self.services = self.project["services"]
         self.set_names({name: address_of(service) for name, service in self.services.items()})
         self.create_network(self.addresses["nginx"])
@@ -72,8 +91,8 @@ class ExampleTest(HostsTest):
 
     def wait_until_healthy(self):
         def healthy():
-            checks = ((node, self.services[name]["healthcheck"]["test"][1]) for name, node in self.nodes.items())
-            return all(node.execute("sh", "-c", check) == "" for node, check in checks)
+            checks = ((node, self.services[name]["healthcheck"]["test"][1:]) for name, node in self.nodes.items())
+            return all(node.execute(*check) == "" for node, check in checks)
 
         eventually(healthy, "the health checks")
 

@@ -9,14 +9,14 @@ from hosts import ROOT, HostsTest, run
 
 STORE = ROOT / "build/image"
 BUILDAH = ["buildah", "--storage-driver=vfs", f"--root={STORE}/storage", f"--runroot={STORE}/run"]
-# The stand-in is a layer over this machine's files, with what the Dockerfile adds to Debian. $1 is the server.
-LAYER = f"""
+# The stand-in is a layer over this machine's files, with what the Dockerfile adds to Debian. $1 is the server, and $2 its source tree.
+LAYER = """
 mkdir -p usr/bin usr/local/bin etc/wkim var/lib/wkim root
 cp "$1" usr/bin/wkim-server
-cp {ROOT}/server/tools/wkim-backup usr/bin/
-cp {ROOT}/pkgconfig/restore.py usr/bin/wkim-restore
-install {ROOT}/pkgconfig/entrypoint.sh usr/local/bin/wkim-server
-for name in $(sed -n 's|.*ln -s wkim-server \\([^ ]*\\).*|\\1|p' {ROOT}/pkgconfig/Dockerfile); do ln -s wkim-server ".$name"; done
+cp "$2/server/tools/wkim-backup" usr/bin/
+cp "$2/pkgconfig/restore.py" usr/bin/wkim-restore
+install "$2/pkgconfig/entrypoint.sh" usr/local/bin/wkim-server
+for name in $(sed -n 's|.*ln -s wkim-server \\([^ ]*\\).*|\\1|p' "$2/pkgconfig/Dockerfile"); do ln -s wkim-server ".$name"; done
 printf 'root:x:0:0::/root:/bin/sh\\nwkim:x:10001:10001::/var/lib/wkim:/bin/false\\n' >etc/passwd
 printf 'root:x:0:\\nwkim:x:10001:\\n' >etc/group
 touch etc/wkim/wk.yaml

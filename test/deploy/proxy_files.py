@@ -9,7 +9,7 @@ from pathlib import Path
 from typing import Any
 
 import caddy_site
-from example import DEBIAN, EXAMPLE, NODES, PROXY_TOOLS, compose_config, proxy_command
+from example import DEBIAN, NODES, PROXY_TOOLS, proxy_command, proxy_service
 from hosts import ROOT, run
 
 SUBNET = "172.29.51"
@@ -51,8 +51,7 @@ def shipped() -> set[str]:
 
 def compose(*overrides: str, nginx: Path = DEBIAN) -> Launcher:
     def launch(file: Path, folder: Path, _: tuple[Path, Path]) -> Command:
-        options = [word for name in ("compose.yaml", *overrides) for word in ("-f", name)]
-        service = compose_config(*options, cwd=EXAMPLE, env={})["services"]["nginx"]
+        service = proxy_service(*overrides)
         assert Path(service["volumes"][0]["source"]) == file, service
         command: Command = proxy_command(service, folder, nginx)
         return command

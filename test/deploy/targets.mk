@@ -17,13 +17,13 @@ proxy-tools:
 	  micromamba create -y -q -p $(abspath $(PROXY_TOOLS)) -c conda-forge nginx=1.30 traefik=3.7 caddy; }
 
 .PHONY: deployment chart image image-test
-deployment: server web kubernetes-tools proxy-tools $(if $(LONG),compat-builds) ## examples/cluster with real nginx, HAProxy, Traefik, Caddy, Prometheus and Chromium (root; LONG=1, SEED)
+deployment: server web kubernetes-tools proxy-tools compat-builds ## examples/cluster with real nginx, HAProxy, Traefik, Caddy, Prometheus and Chromium (root; LONG=1, SEED)
 	$(call install_deps,$(DEPS_BROWSER) caddy curl haproxy nginx libnginx-mod-stream prometheus restic wget)
 	@sh test/browser/run.sh --version >/dev/null
-	@sh test/suites.sh "python3 test/deploy/test_blocks.py" \
+	@sh test/suites.sh "python3 test/deploy/test_blocks.py" "python3 test/deploy/test_settings.py" \
 	  "sh test/network.sh python3 test/deploy/test_compose.py" "sh test/network.sh python3 test/deploy/test_proxies.py" \
 	  "sh test/network.sh python3 test/deploy/test_proxy_table.py" \
-	  "sh test/network.sh python3 test/deploy/test_restore.py $(if $(LONG),,Single Restores)"
+	  "sh test/network.sh python3 test/deploy/test_restore.py $(if $(LONG),,Single Restores Slips Releases)"
 
 WAYS := $(B)/test/ways
 $(WAYS)/c: test/deploy/ways/host.c $(B)/libwkim.so

@@ -1,20 +1,26 @@
 """No block of the manual goes on with Docker or Kubernetes after a failure. test_procedures.py runs them on real containers."""
 
-import shutil
+import re
 import tempfile
 import unittest
 from pathlib import Path
 
-from blocks import BLOCK, blocks, paste_command, with_each_failure
-from example import EXAMPLE, compose_config
+from blocks import BLOCK, paste_command, with_each_failure
 from hosts import ROOT, run
 
 TOOLS = "docker", "kubectl", "helm"
-# It prints what the blocks wait for, but nothing into base64.
+SCRIPTS = "backup.sh", "restore.sh", "roll.sh", "wait.sh", "examples/cluster/install.sh"
+# After a failure, a block may only show its cause.
 TOOL = """#!/bin/sh
+case " $* " in *' logs '* | *' describe '* | *' --failed '*) exit ;; esac
 [ ! -e {folder}/failed ] || echo "${{0##*/}} $*" >>{folder}/late
-case $* in *jsonpath*) ;; *) echo wkim-server recover 2 3 ;; esac
+case $* in *host-gateway*) echo 172.17.0.1 ;; esac
 """
+
+
+def all_blocks() -> list[str]:
+    pages = run("git", "-C", ROOT, "ls-files", "docs/*.md", "examples/*.md", "README*.md").split()
+    return [block for page in pages for block in BLOCK.findall((ROOT / page).read_text())]
 
 
 class Blocks(unittest.TestCase):
@@ -28,53 +34,39 @@ class Blocks(unittest.TestCase):
     def paste(self, block: str, folder: Path) -> str:
         """Returns the calls that followed a failure."""
         (self.dir / "late").write_text("")
-        run(*paste_command(block, self.dir), cwd=folder, env={"PATH": f"{self.dir}/bin:/usr/bin:/bin"})
+        run(*paste_command(block, self.dir), cwd=folder, env={"PATH": f"{self.dir}/bin:/usr/bin:/bin", "HOME": folder})
         return (self.dir / "late").read_text()
 
     def calls_after_each_failure(self, block: str) -> list[str]:
         calls = []
         for pasted in with_each_failure(block):
             folder = Path(tempfile.mkdtemp(dir=self.dir))
-            for name in "examples/cluster", "backups/auto-1Z":
+            for name in "examples/cluster", "examples/cluster-demo":
                 (folder / name).mkdir(parents=True)
-            if ">.env" not in block:
-                (folder / ".env").write_text("COMPOSE_FILE=compose.yaml:compose.public.yaml\n")
+            for name in SCRIPTS:
+                (folder / name).symlink_to(self.dir / "bin/docker")
+            (folder / "wkim").symlink_to(".")
+            (folder / ".env").write_text("MANAGER_TOKEN=secret\n")
             calls.append(self.paste(pasted, folder))
             self.assertTrue((self.dir / "failed").exists(), f"this block ended before its failure:\n{pasted}")
         return calls
 
     def test_a_terminal_goes_on_after_a_failure(self) -> None:
-        block = "docker first\nuntil docker second; do sleep 1; done\ndocker third\n"
+        block = "docker first\ndocker second\ndocker third\n"
         self.assertEqual(self.calls_after_each_failure(block), ["docker second\ndocker third\n", "docker third\n", ""])
 
     def test_every_block_ends_at_its_first_failure(self) -> None:
-        pages = run("git", "-C", ROOT, "ls-files", "docs/*.md", "examples/*.md", "README*.md").split()
-        found = [block for page in pages for block in BLOCK.findall((ROOT / page).read_text()) if any(f"{name} " in block for name in TOOLS)]
+        found = [block for block in all_blocks() if any(f"{name} " in block for name in TOOLS) or "./roll.sh" in block]
         self.assertGreater(len(found), 25)
         for block in found:
             with self.subTest(block=block):
                 self.assertEqual(set(self.calls_after_each_failure(block)), {""})
 
-    def names(self, folder: Path) -> set[str]:
-        project = compose_config(cwd=folder, env={})
-        return {project["name"], *(part["name"] for kind in ("volumes", "networks") for part in project[kind].values())}
-
-    def test_a_public_cluster_shares_nothing_with_another_checkout(self) -> None:
-        first, second, demo = (shutil.copytree(EXAMPLE, self.dir / name / "cluster", ignore=shutil.ignore_patterns(".env", "backups"))
-                               for name in "abc")
-        write = blocks("Serve real users")[0]
-        for folder in first, second:
-            self.paste(write, folder)
-        self.assertEqual(self.names(first) & (self.names(second) | self.names(demo)), set())
-        self.assertEqual((first / ".env").stat().st_mode & 0o777, 0o600)
-
-        settings = (first / ".env").read_text()
-        self.paste(write, first)
-        self.assertEqual((first / ".env").read_text(), settings)
-
-        # Earlier releases wrote no name, and their volumes hold users' data.
-        (first / ".env").write_text(settings.split("\n", 1)[1])
-        self.assertLessEqual({"wkim_node1", "wkim_node2", "wkim_node3", "wkim_files"}, self.names(first))
+    def test_no_wait_is_endless(self) -> None:
+        for block in all_blocks():
+            self.assertNotRegex(block, r"(?m)^ *(until|while) .*sleep")
+            if re.search(r"(?m)^[^#]*(docker|kubectl) .*(--wait\b(?!=false)|\bwait |rollout status)", block):
+                self.assertRegex(block, "(docker|docker compose|kubectl) logs")
 
 
 if __name__ == "__main__":

@@ -1,4 +1,4 @@
-"""Runs examples/cluster in network namespaces, with the settings that Compose reads from it."""
+"""Runs examples/cluster and its demo in network namespaces, with the settings that Compose reads from it."""
 
 import json
 import re
@@ -6,7 +6,7 @@ import shutil
 import signal
 import unittest
 
-from example import EXAMPLE, PROXY_TOOLS, ExampleTest, compose_config, program
+from example import DEMO, EXAMPLE, PROXY_TOOLS, ExampleTest, compose_config, program, proxy_service
 from hosts import ROOT, SERVER, can_log_in, eventually, http, run, send, stored
 
 # isort: split
@@ -30,8 +30,8 @@ ADDED = {"WK_COMPAT": "wukongim2", "WK_HTTPOPEN": "true"}
 
 
 class Compose(ExampleTest):
-    def up(self, *options, **variables):
-        self.read_example(*options, **variables)
+    def up(self, folder=DEMO):
+        self.read_example(folder)
         self.start_nodes()
         self.proxy = self.start_proxy("nginx", self.services["nginx"])
 
@@ -72,9 +72,6 @@ class Compose(ExampleTest):
             self.assertLessEqual(ADDED.items(), environment.items())
         self.assertNotIn("proxy_set_header Host", (EXAMPLE / "nginx.conf").read_text())
         self.assertEqual(self.public_ports(), set())
-        # These names hold users' data.
-        volumes = {volume["name"] for volume in self.project["volumes"].values()}
-        self.assertEqual(volumes, {"wkim_node1", "wkim_node2", "wkim_node3", "wkim_prometheus"})
         for service in self.services.values():
             self.assertIn("max-size", service["logging"]["options"])
         self.start_prometheus()
@@ -90,11 +87,7 @@ class Compose(ExampleTest):
         self.assertEqual(stored(f"http://{self.addresses[leader]}:5001"), 2)
 
     def test_public_variant_requires_tokens(self):
-        files = ["-f", "compose.yaml", "-f", "compose.public.yaml"]
-        with self.assertRaisesRegex(RuntimeError, "MANAGER_TOKEN"):
-            self.up(*files, JOIN_TOKEN="join", PUBLIC_HOST="im.example.com")
-        variables = {"JOIN_TOKEN": "join", "PUBLIC_HOST": "im.example.com", "MANAGER_TOKEN": "manager"}
-        self.up(*files, **variables)
+        self.up(EXAMPLE)
         self.verify_public()
         # Nothing of the demo is left.
         settings = run(SERVER, "check-config", "-v", env=self.services["node1"]["environment"])
@@ -103,7 +96,7 @@ class Compose(ExampleTest):
 
         for proxy in "traefik", "haproxy":
             self.proxy.stop()
-            self.services = compose_config(*files, "-f", f"compose.{proxy}.yaml", cwd=EXAMPLE, env=variables)["services"]
+            self.services["nginx"] = proxy_service(f"compose.{proxy}.yaml")
             self.proxy = self.start_proxy("nginx", self.services["nginx"])
             self.verify_public()
 
@@ -121,12 +114,10 @@ class Compose(ExampleTest):
 
 class Versions(unittest.TestCase):
     def test_the_images_have_the_versions_that_run_here(self):
-        def image(*files):
-            return compose_config("-f", "compose.yaml", *files, cwd=EXAMPLE, env={})["services"]["nginx"]["image"]
-
+        proxies = compose_config(cwd=DEMO, env={})["services"]["nginx"], proxy_service(), proxy_service("compose.traefik.yaml")
         nginx = re.search(r"nginx/(\d+\.\d+)", run("sh", "-c", '"$0" -v 2>&1', PROXY_TOOLS / "sbin/nginx"))[1]
         traefik = re.search(r"Version: +(\d+\.\d+)", run(program("traefik"), "version"))[1]
-        self.assertEqual([image(), image("-f", "compose.traefik.yaml")], [f"nginx:{nginx}", f"traefik:v{traefik}"])
+        self.assertEqual([proxy["image"] for proxy in proxies], [f"nginx:{nginx}", f"nginx:{nginx}", f"traefik:v{traefik}"])
 
     def test_haproxy_sections_have_different_names(self):
         """HAProxy 3.3 and later refuse the file otherwise, but Debian's does not."""

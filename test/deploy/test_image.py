@@ -58,7 +58,7 @@ class Image(ImageTest):
         volume = self.volume(PROTECTED + "demo.on: true\n")
         container = self.start({PUBLISHED: volume})
         wget = "wget -q -Y off -O /dev/null http://localhost:5001/health"
-        for command in (wget, self.config["Healthcheck"]["Test"][1], "wkim-server status", "wkim-server backup one"):
+        for command in (wget, shlex.join(self.config["Healthcheck"]["Test"][1:]), "wkim-server status", "wkim-server backup one"):
             container.execute("sh", "-c", command, env=self.env)
         self.assertTrue((volume / "backups/one").is_dir())
         self.assertEqual((volume / "wk.yaml").stat().st_uid, 0)

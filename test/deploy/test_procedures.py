@@ -1,4 +1,4 @@
-"""Runs the commands of docs/operations/deployment.md as they stand, with engine.py in place of Docker."""
+"""Runs the commands of docs/operations/docker.md and compose.md as they stand, with engine.py in place of Docker."""
 
 import contextlib
 import json
@@ -11,7 +11,7 @@ from http.client import HTTPConnection
 from pathlib import Path
 
 from blocks import blocks, paste_command, with_each_failure
-from example import EXAMPLE, NODES, address_of, compose_config
+from example import DEMO, NODES, address_of, compose_config, copy_checkout
 from hosts import PATH, ROOT, SERVER, attach, can_log_in, download, eventually, http, run, send, stored
 from image import LAYER, ImageTest, unpack_version_2
 from kubernetes_api import TOOLS
@@ -40,8 +40,8 @@ def recorded(name, channel):
 class EngineTest(ImageTest):
     def setUp(self):
         super().setUp()
-        self.work = shutil.copytree(EXAMPLE, self.dir / "cluster")
-        services = compose_config(cwd=self.work, env={})["services"]
+        self.work = self.checkout = copy_checkout(self.dir / "checkout")
+        services = compose_config(cwd=DEMO, env={})["services"]
         self.set_names({name: address_of(service) for name, service in services.items()})
         self.create_network(self.addresses["nginx"])
         (self.dir / "image.json").write_text(json.dumps(self.config))
@@ -58,23 +58,40 @@ class EngineTest(ImageTest):
         if self.uses_layer:
             self.build("first", SERVER)
 
-    def build(self, name: str, server: Path) -> None:
+    def build(self, name: str, server: Path, tree: Path = ROOT) -> None:
         """Stands for `docker build`. The image has its name in /etc/image."""
-        self.machine.execute("sh", "-ec", f"umask 022; mkdir /run/{name}; cd /run/{name}{LAYER}echo {name} >etc/image", "sh", server)
+        self.machine.execute("sh", "-ec", f"umask 022; mkdir /run/{name}; cd /run/{name}{LAYER}echo {name} >etc/image", "sh", server, tree)
         self.files = f"/run/{name}:/"
 
     def execute(self, *command):
         env = {"PATH": f"{self.dir}/bin:{PATH}", "ENGINE_DIR": self.dir, "ENGINE_IMAGE": self.files}
-        env["KUBERNETES_TOOLS"] = TOOLS.parent
+        env.update(KUBERNETES_TOOLS=TOOLS.parent, HOME=self.dir, WAIT_SECONDS="90")
         return self.machine.execute("env", "-C", self.work, *command, env=env)
 
     def type(self, *scripts):
         return "".join(self.execute("bash", "-ec", script) for script in scripts)
 
+    def in_checkout(self, block: str) -> str:
+        """Types a block that begins in the checkout, and ends in the cluster's folder."""
+        self.work = self.checkout
+        output: str = self.type(block)
+        self.work = self.dir / "wkim"
+        return output
+
+    def setting(self, name: str) -> str:
+        return str(re.findall(rf"(?m)^{name}=(.*)", (self.work / ".env").read_text())[0])
+
     def write_env(self, *lines: str) -> str:
-        """Returns the managerToken of the public cluster."""
-        self.type(blocks("Serve real users")[0], *(f"echo {line} >>.env" for line in lines))
-        return str(re.findall(r"MANAGER_TOKEN=(\w+)", (self.work / ".env").read_text())[0])
+        """Makes the folder of a public cluster, and returns its managerToken."""
+        self.in_checkout(blocks("Serve real users")[0])
+        self.type(*(f"echo {line} >>.env" for line in lines))
+        return self.setting("MANAGER_TOKEN")
+
+    def upgrade(self) -> None:
+        keep, prepare, *others = blocks("Upgrade")
+        self.type(keep)
+        self.in_checkout(prepare)
+        self.type(*others)
 
     def wait_for(self, api):
         eventually(lambda: http(f"{api}/readyz")[0] == 200, api)
@@ -151,8 +168,8 @@ class Procedures(EngineTest):
         self.assertEqual(set(history(SINGLE, "team")), recorded("single", "team"))
 
     def test_cluster_of_version_2_moves_in(self):
-        unpack_version_2("cluster", self.work / "old")
         token = self.write_env("COMPAT=wukongim2")
+        unpack_version_2("cluster", self.work / "old")
         version_2, _, *start = blocks("Move in")
         # The recorded cluster has messages that only a node without a majority stored, and the import reports them.
         with self.assertRaisesRegex(RuntimeError, "(?s)exited with 1.*everything else is stored"):
@@ -162,12 +179,12 @@ class Procedures(EngineTest):
         self.assertEqual(set(history(PROXY, "g0", token=token)), recorded("cluster", "g0"))
 
     def test_cluster_of_version_3_moves_in(self):
+        token = self.write_env("COMPAT=wukongim3")
         old = test_from_v3.Data()
         old.dir = self.work / "old"
         old.dir.mkdir(mode=0o700)
         for number in 1, 2, 3:
             old.export(f"export-{number}", 5, ["ann", "bob"])
-        token = self.write_env("COMPAT=wukongim3")
         _, version_3, *start = blocks("Move in")
         self.assertIn("everything is stored", self.type(version_3, *start))
         self.assert_three_replicas()
@@ -184,30 +201,32 @@ class Procedures(EngineTest):
         eventually(lambda: download(api, file, token=token) == (200, "hello"), "the restored file")
 
     def test_cluster_is_backed_up_restored_upgraded_and_repaired(self):
-        self.type("docker compose up -d --wait")
+        token = self.write_env()
+        self.type(blocks("Serve real users")[1])
         self.wait_for(PROXY)
-        self.assertEqual(send(PROXY), 200)
+        self.assertEqual(send(PROXY, token=token), 200)
         self.type(*blocks("Back up"))
         self.assertEqual(len(list(self.work.glob("backups/auto-*"))), 1)
-        self.assertEqual(send(PROXY), 200)
+        self.assertEqual(send(PROXY, token=token), 200)
         with self.assertRaisesRegex(RuntimeError, "Address already in use"):
             self.type("docker compose run --rm node1 check-config")
         for heading in "Restore", "Upgrade", "Replace a node", "Repair":
             if heading == "Upgrade":
-                # Like `git pull`, sed gives the name to a new file.
-                self.type("sed -i 's|listen 15001;|& location = /pulled { return 204; }|' nginx.conf", "docker compose up -d")
-                self.assertEqual(http(f"{PROXY}/pulled")[0], 404)
-            self.type(*blocks(heading))
+                # This stands for `git pull`.
+                self.type("sed -i 's|listen 15001;|& location = /pulled { return 204; }|' ../checkout/examples/cluster/nginx.conf")
+                self.upgrade()
+            else:
+                self.type(*blocks(heading))
             self.assert_three_replicas()
-            self.assertEqual(http(f"{PROXY}/pulled")[0], 404 if heading == "Restore" else 204)
+            self.assertEqual(http(f"{PROXY}/pulled")[0], 401 if heading == "Restore" else 204)
             for name in NODES:
-                self.assertEqual(len(history(f"http://{self.addresses[name]}:5001", "team", uid="anna")), 1, heading)
+                self.assertEqual(len(history(f"http://{self.addresses[name]}:5001", "team", uid="anna", token=token)), 1, heading)
         self.type("docker compose stop node2 node3")
         for name in NODES[1:]:
-            shutil.rmtree(self.dir / f"volumes/wkim_{name}/_data/wukongim")
+            shutil.rmtree(self.dir / f"volumes/{self.setting('COMPOSE_PROJECT_NAME')}_{name}/_data/wukongim")
         self.type(*blocks("Recover a lost majority"))
         self.assert_three_replicas()
-        self.assertEqual(len(history(PROXY, "team", uid="anna")), 1)
+        self.assertEqual(len(history(PROXY, "team", uid="anna", token=token)), 1)
 
 
 class Failures(EngineTest):
@@ -266,13 +285,11 @@ class Failures(EngineTest):
             self.assertEqual(self.running(), {})
 
     def test_no_cluster_starts_without_its_secrets(self) -> None:
-        write, start = blocks("Serve real users")
-        for block in with_each_failure(write):
+        self.write_env()
+        (self.work / ".env").unlink()
+        for block in blocks("Serve real users")[1], *blocks("Move in")[2:], *blocks("Restore"):
             self.paste(block)
-            for later in start, *blocks("Move in")[2:]:
-                self.paste(later)
-                self.assertEqual(self.running(), {})
-            (self.work / ".env").unlink(missing_ok=True)
+            self.assertEqual(self.running(), {})
 
     def assert_cluster_is_safe(self, token: str) -> None:
         running = self.running()
@@ -292,6 +309,7 @@ class Failures(EngineTest):
         unpack_version_2("cluster", self.work / "old")
         self.type("docker compose up -d --wait")
         eventually(lambda: send(PROXY, token=token) == 200, "a message")
+        (self.work / "examples").symlink_to(self.checkout / "examples")  # Some blocks begin in the checkout.
         self.type(*blocks("Back up"), "docker compose stop nginx node1 node2 node3", "cp -a ../volumes ../saved", "docker compose up -d --wait")
 
         # These belong to a new cluster, so they fail beside this one by themselves.

@@ -20,7 +20,7 @@ import unittest
 from concurrent.futures import ThreadPoolExecutor
 from http.client import HTTPConnection, HTTPException
 
-from example import DEBIAN, EXAMPLE, NODES, PROXY_TOOLS, ExampleTest, compose_config
+from example import DEBIAN, NODES, PROXY_TOOLS, ExampleTest, proxy_service
 from hosts import ROOT, SERVER, eventually, run
 
 sys.path.append(str(ROOT / "test/compat"))
@@ -123,8 +123,7 @@ class Faults(ExampleTest):
         self.set_names({**self.addresses, **others})
         self.services["debian-nginx"] = self.services["nginx"]
         for name in "haproxy", "traefik":
-            project = compose_config("-f", "compose.yaml", "-f", f"compose.{name}.yaml", cwd=EXAMPLE, env={})
-            self.services[name] = project["services"]["nginx"]
+            self.services[name] = proxy_service(f"compose.{name}.yaml")
 
     def start_proxies(self):
         """All start before any is asked, because a request that reaches a hung node takes longer than GRACE."""

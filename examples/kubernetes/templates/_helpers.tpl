@@ -22,7 +22,7 @@ app.kubernetes.io/instance: {{ .Release.Name | quote }}
 {{- end }}
 {{- $api := lookup "v1" "Service" .Release.Namespace (printf "%s-api" .Release.Name) }}
 {{- if and (.Values.restore).from $api (not (dig "spec" "selector" "wkim/closed" "" $api)) }}
-{{- fail "restore.from needs a new installation: see Restore on Kubernetes in docs/operations/deployment.md" }}
+{{- fail "restore.from needs a new installation: see Restore on Kubernetes in docs/operations/kubernetes.md" }}
 {{- end }}
 {{- end }}
 

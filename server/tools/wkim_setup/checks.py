@@ -20,7 +20,7 @@ def machine() -> None:
     if os.getuid() != 0:
         raise Failure("run it as root")
     if not Path("/run/systemd/system").is_dir() or not shutil.which("apt-get"):
-        raise Failure("it needs Debian or Ubuntu, running systemd. For containers, see docs/operations/deployment.md")
+        raise Failure("it needs Debian or Ubuntu, running systemd. For containers, see docs/operations/docker.md")
 
 
 def name_resolves(name: str) -> None:

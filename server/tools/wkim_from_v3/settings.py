@@ -31,7 +31,7 @@ FORMS: dict[str, Callable[[Any], Any]] = {
     "INVERTED": lambda value: not value if isinstance(value, bool) else value,  # check-config names a wrong type
 }
 LISTENERS = {"tcp": ("addr", "tcp", 5100), "websocket": ("wsAddr", "ws", 5200)}
-ZEROS = ("", "0", "0s", 0, [])  # Version 3 takes these for "the default".
+ZEROS: tuple[object, ...] = ("", "0", "0s", 0, [])  # Version 3 takes these for "the default".
 PROXIES = "proxy_protocol_trusted_cidrs"
 
 

@@ -123,6 +123,7 @@ static bool differs(uint64_t seed, size_t n, enum kind kind, bool tell)
     commands_init(&c, seed);
     c.busy = kind == BUSY;
     c.edges = true;
+    c.threads = !c.busy;
     c.store = x.r[0].store;
     for (size_t i = 0; i < n; i++) {
         op = commands_next(&c, &body);

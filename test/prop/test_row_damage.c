@@ -120,7 +120,7 @@ static int run_commands(void **state)
     for (uint64_t seed = 1; seed <= SEEDS; seed++) {
         rp_new(&r, NULL);
         commands_init(&c, seed);
-        c.edges = true;
+        c.edges = c.threads = true;
         c.store = r.store;
         for (int i = 1; i <= COMMANDS; i++) {
             const uint16_t op = commands_next(&c, &body);

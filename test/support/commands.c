@@ -233,7 +233,7 @@ static void op_send(struct commands *c, struct wk_buf *out)
                               .device_id = WK_LIT("d") };
     if (one_of(c, 20))
         h.bits &= (uint8_t)~IM_SEND_ONCE;
-    commands_send_encode(out, &h, r);
+    commands_send_encode(c, out, h, r);
     wk_buf_fini(&id);
     wk_buf_fini(&from);
     wk_buf_fini(&uids);

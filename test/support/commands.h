@@ -14,6 +14,7 @@ struct commands {
     bool edges;             /* also ids and texts of lengths around the limits */
     struct wk_channel_key named; /* id set: every channel is this one, users are called like it */
     bool busy;              /* nearly all are messages of one channel */
+    bool threads;           /* some messages are replies in thread channels of the group g0 */
     uint64_t sent;          /* messages drawn for it */
     uint64_t drawn;         /* commands: the id of the last one is drawn << 16 */
     uint64_t now_ms;
@@ -39,7 +40,8 @@ void commands_sleep(struct commands *c, struct wk_buf *out);
 void commands_notices(struct commands *c, struct wk_buf *out);
 /* commands_files.c */
 struct im_send_head;
-void commands_send_encode(struct wk_buf *out, const struct im_send_head *h, struct wk_record r);
+void commands_send_encode(const struct commands *c, struct wk_buf *out, struct im_send_head h,
+                          struct wk_record r);
 void commands_edit_payload(uint64_t number, struct wk_buf *out); /* a mention, or ids of files */
 void commands_file_add(struct commands *c, struct wk_buf *out);
 void commands_file_end(struct commands *c, struct wk_buf *out);

@@ -4,6 +4,7 @@
 #include <stdio.h>
 
 #include "im/files/file_records.h"
+#include "proto/thread_id.h"
 
 #define FILES 6
 #define STEPS_MAX 4
@@ -28,15 +29,23 @@ static void files_payload(uint64_t number, struct wk_buf *out)
         wk_buf_printf(out, "%s ", (const char *)files_id(id, number / 2 + i).p);
 }
 
-void commands_send_encode(struct wk_buf *out, const struct im_send_head *h, struct wk_record r)
+void commands_send_encode(const struct commands *c, struct wk_buf *out, struct im_send_head h,
+                          struct wk_record r)
 {
     struct wk_buf files = WK_BUF_INIT;
+    struct wk_thread_name thread;
 
+    if (c->threads && r.message_id % 5 == 0) {
+        h.in_thread = true;
+        h.root_seq = 1 + (uint64_t)r.message_id * 7 % 79; /* It also serves as the root's id. */
+        r.channel_type = WKIM_CHANNEL_THREAD;
+        r.channel_id = wk_thread_id_write(&thread, group.type, group.id, h.root_seq);
+    }
     if (r.message_id % 16 == 3 || r.message_id % 16 == 6) {
         files_payload((uint64_t)r.message_id / 16, &files);
         r.payload = wk_buf_slice(&files);
     }
-    im_send_encode(out, h, &r);
+    im_send_encode(out, &h, &r);
     wk_buf_fini(&files);
 }
 

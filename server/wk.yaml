@@ -264,7 +264,7 @@ webhook:
   #msgNotifyEventCountPerPush: 100
   #msgNotifyEventRetryMaxCount: 0 # tries per request; 0: see maxAge
   #maxAge: 72h                    # requests that still fail then go to <dataDir>/webhook-dead
-  #focusEvents: [msg.offline, msg.notify, user.onlinestatus, group.change, msg.report, msg.stream]   # default: all but msg.stream and user.session.status; msg.push: see push
+  #focusEvents: [msg.offline, msg.notify, user.onlinestatus, group.change, msg.report, msg.stream]   # default: all but msg.stream, user.session.status and agent.loop_limit; msg.push: see push
   # A message that is deleted before its msg.notify has left is not told.
   #secret: change-me              # adds X-WK-Signature (HMAC-SHA256 of the body) and X-WK-Delivery
   #previousSecret: ""             # the old one: it signs X-WK-Signature, and secret X-WK-Signature-Next

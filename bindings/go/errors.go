@@ -68,6 +68,7 @@ const (
 	ReasonChannelType     Reason = C.WKIM_REASON_CHANNEL_TYPE
 	ReasonDisband         Reason = C.WKIM_REASON_DISBAND
 	ReasonSendBan         Reason = C.WKIM_REASON_SEND_BAN
+	ReasonAgentLoop       Reason = C.WKIM_REASON_AGENT_LOOP
 )
 
 func (r Reason) Error() string { return fmt.Sprintf("refused with reason %d", int(r)) }

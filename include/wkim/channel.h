@@ -21,7 +21,8 @@ enum wkim_channel_flag {
     WKIM_CHANNEL_FLAG_HISTORY_ALL = 256,
     WKIM_CHANNEL_FLAG_HISTORY_JOINED = 512,  /* only messages since they joined */
     WKIM_CHANNEL_FLAG_HISTORY_DEFAULT = 1024, /* follow channel.history again; never returned */
-    WKIM_CHANNEL_FLAG_UNDELETE = 2048         /* see wkim_channel_set; never returned */
+    WKIM_CHANNEL_FLAG_UNDELETE = 2048,        /* see wkim_channel_set; never returned */
+    WKIM_CHANNEL_FLAG_AGENT_GROUP = 4096      /* its members have attributes; only returned */
 };
 /* Creates a channel, or overwrites all its flags.  A deleted channel, which is one with the flag
  * DISBAND, is purged first, so the new one starts empty.  With the flag UNDELETE, it comes back

@@ -35,7 +35,8 @@ enum wkim_hook_target {
     X(REPORT, "msg.report")                                                                        \
     X(STREAM, "msg.stream")                                                                        \
     X(UNREAD, "msg.unread")                                                                        \
-    X(SESSION, "user.session.status")
+    X(SESSION, "user.session.status")                                                              \
+    X(LOOP, "agent.loop_limit")
 /* Their names as one text, a blank before each. */
 #define WKIM_HOOK_EVENT_NAMES WKIM_HOOK_EVENTS(WKIM_HOOK_EVENT_NAME)
 #define WKIM_HOOK_EVENT_NAME(name, text) " " text

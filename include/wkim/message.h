@@ -36,6 +36,7 @@ typedef struct wkim_message {
     uint64_t version;    /* rises with each edit and with a recall (update.h); 0: unchanged */
     uint64_t updated_ms; /* Unix time of that change */
     wkim_slice revoker;  /* who recalled the message; empty: nobody */
+    wkim_slice routing;  /* as in wkim_send, with the hop_depth that the server has given it */
 } wkim_message;
 WKIM_API const wkim_message *wkim_reply_message(const wkim_reply *r, size_t i);
 
@@ -61,6 +62,9 @@ typedef struct wkim_send {
      * ids (file.h).  At most WKIM_FILE_LINKS_MAX.  Receivers do not get the list. */
     const wkim_slice *file_ids;
     size_t n_file_ids;
+    /* Whom it wakes in an agent group, as the JSON object agent_routing of the HTTP API
+     * (docs/features/agent-groups.md).  It may be empty. */
+    wkim_slice routing;
 } wkim_send;
 /* An id for a message that will be sent: for callers who tell it before the message is stored. */
 WKIM_API int64_t wkim_message_id_make(wkim_node *n);

@@ -127,7 +127,8 @@ enum wkim_reason {
     WKIM_REASON_RATE_LIMIT = 22,
     WKIM_REASON_CHANNEL_TYPE = 23,
     WKIM_REASON_DISBAND = 24,
-    WKIM_REASON_SEND_BAN = 25
+    WKIM_REASON_SEND_BAN = 25,
+    WKIM_REASON_AGENT_LOOP = 31
 };
 
 #ifdef __cplusplus

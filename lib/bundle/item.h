@@ -55,6 +55,10 @@ struct wk_item {
     bool history_all, history_joined, renewed; /* as in wk_row_channel */
     bool send_ban_direct, open;
     uint64_t send_bans_lifted;
+    bool agent_group, agent, targeted, read_only;
+    uint8_t max_agent_turns, max_hop_depth;
+    uint64_t policy_version, attr_version; /* 0 stands for 1 */
+    wkim_slice routing;                    /* JSON */
     uint64_t first_hidden_to, second_hidden_to; /* wk_row_channel.hidden_to */
     bool implicit;         /* channel: it was not created through the API */
     bool conversations;    /* channel state: the conversations of its receivers were made */

@@ -277,6 +277,17 @@ static int body_objects(struct wk_webhook_request *q)
     return q->body.oom ? WKIM_ENOMEM : WKIM_OK;
 }
 
+/* The request has one item, which is a JSON object. */
+static int body_object(struct wk_webhook_request *q)
+{
+    struct wk_cursor c = wk_cursor(wk_buf_slice(&q->items));
+    const wkim_slice object = wk_cursor_str(&c);
+
+    WK_ASSERT(!wk_cursor_left(&c));
+    wk_buf_bytes(&q->body, object.p, object.n);
+    return q->body.oom ? WKIM_ENOMEM : WKIM_OK;
+}
+
 int wk_webhook_body(struct wk_webhook_request *r)
 {
     static int (*const writers[WK_WEBHOOK_EVENTS])(struct wk_webhook_request *) = {

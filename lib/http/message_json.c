@@ -139,6 +139,10 @@ static void json_put_message(struct wk_jsonbuf *b, const wkim_message *m, struct
     }
     wk_jsonbuf_used(b, p);
     wk_message_json_version(b, m);
+    if (m->routing.n) {
+        wk_jsonbuf_lit(b, ",\"agent_routing\":");
+        wk_jsonbuf_raw(b, (const char *)m->routing.p, m->routing.n);
+    }
     wk_jsonbuf_char(b, '}');
 }
 

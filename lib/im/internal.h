@@ -78,6 +78,7 @@ struct im_channel {
     struct wk_blob *roles;       /* channel/roles.h; NULL unless row.has_roles */
     struct im_entries *entries;  /* channel/entries.h; NULL while they are in `roles` */
     struct im_undenied *undenied; /* NULL unless a delivery has left out denied members */
+    struct im_attributes *attributes; /* channel/waking.h; NULL: no subscriber has any */
     struct im_readers *readers;  /* channel/readers.c; NULL until a live event needs it */
     uint64_t joined_to;          /* no member's join position is above this */
     uint64_t source_serial;      /* answer of the data source that WK_LIST_SOURCE agrees with */

@@ -179,6 +179,7 @@ static int pending_add_message(struct wk_store *st, uint32_t slot, enum im_pendi
     struct im_queued_receivers to;
     struct wk_buf row = WK_BUF_INIT, send = WK_BUF_INIT;
     struct im_send_head h = {.bits = 0};
+    struct im_queued_woken woken = { 0 };
     struct wk_record r;
     int rc = WKIM_ENOTFOUND;
 
@@ -191,6 +192,9 @@ static int pending_add_message(struct wk_store *st, uint32_t slot, enum im_pendi
             wk_buf_u8(&send, IM_QUEUED_UNACKED);
             wk_buf_str(&send, to.uids);
             h.uids = WK_LIT("");
+        } else if (to.bits & IM_QUEUED_WOKEN) {
+            c.bad |= im_queued_woken_decode(&woken, to.uids) != WKIM_OK;
+            h = (struct im_send_head){ .bits = IM_SEND_LIST, .uids = woken.uids };
         }
     }
     if (!c.bad && im_channel_key_fits(&key))
@@ -204,10 +208,13 @@ static int pending_add_message(struct wk_store *st, uint32_t slot, enum im_pendi
         h.in_thread = thread.root_seq != 0;
     }
     if (rc == WKIM_OK && what == IM_PENDING_OFFLINE &&
-        wk_record_decode(&r, wk_buf_slice(&row)) == WKIM_OK)
+        wk_record_decode(&r, wk_buf_slice(&row)) == WKIM_OK) {
+        if (woken.uids.n && !r.revoker.n)
+            r.payload = woken.payload;
         im_send_encode(&send, &h, &r);
-    else
+    } else {
         send.n = 0;
+    }
     if (rc == WKIM_OK || rc == WKIM_ENOTFOUND) {
         wk_buf_u64(out, id);
         wk_buf_str(out, wk_buf_slice(what == IM_PENDING_OFFLINE ? &send : &row));

@@ -16,8 +16,13 @@ IM_REQUEST(im_queued_message, IM_QUEUED_MESSAGE_FIELDS)
 /* In a row of msg.offline, this follows the message.  The fields are those of im_send_head,
  * except with this bit of level 10: then `uids` are the users who have not acknowledged it. */
 #define IM_QUEUED_UNACKED 128
+/* With this one, also of level 10, `uids` is an im_queued_woken. */
+#define IM_QUEUED_WOKEN 64
 #define IM_QUEUED_RECEIVERS_FIELDS(X) X(u8, bits) X(bytes, uids)
 IM_REQUEST(im_queued_receivers, IM_QUEUED_RECEIVERS_FIELDS)
+/* Whom the end of a stream wakes, as (str uid)*, and the payload that they are told of. */
+#define IM_QUEUED_WOKEN_FIELDS(X) X(str, uids) X(bytes, payload)
+IM_REQUEST(im_queued_woken, IM_QUEUED_WOKEN_FIELDS)
 /* A row of user.onlinestatus or of a group's change.  hook/body.c reads it too. */
 #define IM_QUEUED_TEXT_FIELDS(X) X(u64, now_ms) X(bytes, text)
 IM_REQUEST(im_queued_text, IM_QUEUED_TEXT_FIELDS)

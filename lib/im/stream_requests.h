@@ -12,10 +12,11 @@
 IM_REQUEST(im_stream_open, IM_STREAM_OPEN_FIELDS)
 
 /* answered: this event ends the answer.  webhook: with a row for msg.stream.  goes_on: other lanes
- * stay open.  put: the request of IM_EVENT_PUT. */
+ * stay open.  put: the request of IM_EVENT_PUT.  From level 10, woken is an im_queued_woken for a
+ * row of msg.offline. */
 #define IM_STREAM_END_FIELDS(X) \
-    X(key, key) X(u64, message_id) X(u64, seq) X(flag, answered) X(flag, webhook) X(flag, goes_on) \
-    X(bytes, put)
+    X(key, key) X(u64, message_id) X(u64, seq) X(tag1_str, woken) X(flag, answered) \
+    X(flag, webhook) X(flag, goes_on) X(bytes, put)
 IM_REQUEST(im_stream_end, IM_STREAM_END_FIELDS)
 /* clang-format on */
 #endif

@@ -5,6 +5,7 @@
 #include "im/answer.h"
 #include "im/device_rows.h"
 #include "im/state_requests.h"
+#include "proto/routing.h"
 
 struct wkim_reply *wk_reply_new(int kind, uint64_t tag)
 {
@@ -33,6 +34,7 @@ void wkim_reply_free(wkim_reply *r)
     wk_free(r->items);
     wk_free(r->messages);
     wk_free(r->threads);
+    wk_arena_fini(&r->routings);
     wk_free(r->convs);
     wk_free(r->settings);
     wk_free(r->mentions);
@@ -95,6 +97,17 @@ wkim_message wk_reply_message_of(const struct wk_record *rec)
                            .revoker = rec->revoker };
 }
 
+static int reply_add_routing(struct wkim_reply *r, wkim_message *m, wkim_slice routing)
+{
+    struct wk_buf json = WK_BUF_INIT;
+
+    wk_routing_json(&json, routing, false);
+    const void *copy = json.oom ? NULL : wk_arena_dup(&r->routings, json.p, json.n);
+    m->routing = wk_slice(copy, copy ? json.n : 0);
+    wk_buf_fini(&json);
+    return copy ? WKIM_OK : WKIM_ENOMEM;
+}
+
 static int reply_add_message(struct wkim_reply *r, wkim_slice bytes)
 {
     struct wk_record rec;
@@ -112,7 +125,9 @@ static int reply_add_message(struct wkim_reply *r, wkim_slice bytes)
     if (rc != WKIM_OK)
         return rc;
     r->messages[r->n_messages++] = wk_reply_message_of(&rec);
-    return WKIM_OK;
+    if (!rec.routing.n || !wk_routing_is_shown(rec.routing))
+        return WKIM_OK;
+    return reply_add_routing(r, &r->messages[r->n_messages - 1], rec.routing);
 }
 
 static int reply_add_conversation(struct wkim_reply *r, struct wk_cursor *c)

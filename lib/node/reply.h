@@ -59,6 +59,7 @@ struct wkim_reply {
     size_t n_items;
     wkim_message *messages;
     wkim_thread *threads; /* of each; may be NULL */
+    struct wk_arena routings; /* their JSON */
     size_t n_messages;
     wkim_conversation *convs;
     wkim_conversation_settings *settings; /* of each */

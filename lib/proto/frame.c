@@ -54,12 +54,14 @@ static void frame_body_read(struct wk_reader *r, uint8_t v, struct wk_packet *ou
         break;
     case WK_PACKET_SEND:
         wk_send_read(r, v, &out->u.send);
+        out->u.send.routing = wk_slice(NULL, 0);
         break;
     case WK_PACKET_SENDACK:
         wk_sendack_read(r, v, &out->u.sendack);
         break;
     case WK_PACKET_RECV:
         wk_recv_read(r, v, &out->u.recv);
+        out->u.recv.routing = wk_slice(NULL, 0);
         break;
     case WK_PACKET_RECVACK:
         wk_recvack_read(r, v, &out->u.recvack);

@@ -5,6 +5,7 @@
 #include "proto/codec.h"
 #include "proto/json_check.h"
 #include "proto/json_text.h"
+#include "proto/routing.h"
 
 static void encode_dec_i64(struct wk_buf *out, int64_t v)
 {
@@ -172,6 +173,10 @@ static void encode_recv_params(struct wk_buf *out, const struct wk_recv *r, uint
     encode_member_text_unless_empty(out, "topic", r->topic);
     encode_member_text(out, "fromUid", from_system ? WK_LIT(WKIM_SYSTEM_UID) : r->from_uid);
     encode_member_payload(out, r->payload, dialect);
+    if (r->routing.n && wk_routing_is_shown(r->routing)) {
+        encode_name(out, "agentRouting");
+        wk_routing_json(out, r->routing, true);
+    }
 }
 
 static void encode_event_params(struct wk_buf *out, const struct wk_event *e, uint8_t flags)

@@ -5,6 +5,7 @@
 #include "base/json.h"
 #include "base/limits.h"
 #include "proto/hints.h"
+#include "proto/routing.h"
 
 void wk_json_params_fail(struct wk_json_params *p, const char *why)
 {
@@ -214,6 +215,24 @@ static wkim_slice params_payload(struct wk_json_params *p)
     return n < 0 ? params_payload_text(p, v) : wk_slice(bytes, (size_t)n);
 }
 
+static wkim_slice params_routing(struct wk_json_params *p)
+{
+    const json_t *v = params_member(p, p->object, "agentRouting");
+    struct wk_buf bytes = WK_BUF_INIT;
+
+    if (!v || (json_is_object(v) && !json_object_size(v)))
+        return wk_slice(NULL, 0);
+    const char *problem = wk_routing_read(&bytes, v);
+    const void *copy = problem || bytes.oom ? NULL : wk_arena_dup(p->arena, bytes.p, bytes.n);
+    const wkim_slice routing = wk_slice(copy, copy ? bytes.n : 0);
+
+    if (problem)
+        params_fail_field(p, "agentRouting", problem);
+    p->oom |= !problem && !copy;
+    wk_buf_fini(&bytes);
+    return routing;
+}
+
 void wk_json_params_connect(struct wk_json_params *p, struct wk_json_in *out)
 {
     struct wk_connect *c = &out->packet.u.connect;
@@ -247,6 +266,7 @@ void wk_json_params_send(struct wk_json_params *p, struct wk_json_in *out)
     s->topic =
         params_text(p, "topic"); /* kept also without the topic bit: JSON clients show it */
     s->payload = params_payload(p);
+    s->routing = params_routing(p);
     out->generated_client_msg_no = s->client_msg_no.n == 0;
 }
 

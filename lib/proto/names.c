@@ -38,6 +38,9 @@ const char *wk_reason_name(uint8_t reason)
         [WKIM_REASON_CHANNEL_TYPE] = "ReasonNotSupportChannelType",
         [WKIM_REASON_DISBAND] = "ReasonDisband",
         [WKIM_REASON_SEND_BAN] = "ReasonSendBan",
+        [WKIM_REASON_AGENT_LOOP] = "ReasonAgentLoopLimitExceeded",
     };
-    return reason < sizeof(names) / sizeof(names[0]) ? names[reason] : "ReasonUnknown";
+    const bool is_known = reason < sizeof(names) / sizeof(names[0]) && names[reason];
+
+    return is_known ? names[reason] : "ReasonUnknown";
 }

@@ -38,6 +38,7 @@ struct wk_send {
     uint8_t setting, channel_type;
     uint32_t client_seq, expire /* s, 0 never */;
     wkim_slice client_msg_no, stream_no, channel_id, msg_key, topic, payload;
+    wkim_slice routing; /* JSON only: routing.h */
 };
 struct wk_sendack {
     int64_t message_id;
@@ -53,6 +54,7 @@ struct wk_recv {
     int64_t message_id;
     uint64_t message_seq, stream_id;
     wkim_slice msg_key, from_uid, channel_id, client_msg_no, stream_no, topic, payload;
+    wkim_slice routing; /* JSON only: routing.h */
 };
 struct wk_recvack {
     int64_t message_id;

@@ -9,6 +9,7 @@ enum { RECORD_FORMAT = 1, RECORD_FORMAT_EDITED = 2, RECORD_FIXED_BYTES = 36 };
 void wk_record_encode(struct wk_buf *out, const struct wk_record *r)
 {
     const unsigned bits = (r->file_ids.n ? WK_RECORD_LISTS_FILES : 0) |
+                          (r->routing.n ? WK_RECORD_ROUTED : 0) |
                           (r->time_in_doubt ? WK_RECORD_TIME_IN_DOUBT : 0);
 
     wk_buf_u8(out, (uint8_t)(bits | (r->version ? RECORD_FORMAT_EDITED : RECORD_FORMAT)));
@@ -31,6 +32,8 @@ void wk_record_encode(struct wk_buf *out, const struct wk_record *r)
         wk_buf_str16(out, r->revoker);
         wk_buf_str16(out, r->original_digest);
     }
+    if (r->routing.n)
+        wk_buf_str16(out, r->routing);
     if (r->file_ids.n)
         wk_buf_str16(out, r->file_ids);
     wk_buf_bytes(out, r->payload.p, r->payload.n);
@@ -40,6 +43,7 @@ size_t wk_record_size(const struct wk_record *r)
 {
     return RECORD_FIXED_BYTES + 5 * 2 + r->channel_id.n + r->from_uid.n + r->client_msg_no.n +
            r->topic.n + r->stream_no.n + r->payload.n + (r->file_ids.n ? 2 + r->file_ids.n : 0) +
+           (r->routing.n ? 2 + r->routing.n : 0) +
            (r->version ? 2 * 8 + 2 * 2 + r->revoker.n + r->original_digest.n : 0);
 }
 
@@ -47,7 +51,8 @@ int wk_record_decode(struct wk_record *out, wkim_slice in)
 {
     struct wk_cursor c = wk_cursor(in);
     const uint8_t first = wk_cursor_u8(&c);
-    const unsigned format = first & ~(unsigned)(WK_RECORD_LISTS_FILES | WK_RECORD_TIME_IN_DOUBT);
+    const unsigned format =
+        first & ~(unsigned)(WK_RECORD_LISTS_FILES | WK_RECORD_TIME_IN_DOUBT | WK_RECORD_ROUTED);
     if (c.bad)
         return WKIM_EPROTO;
     if (format != RECORD_FORMAT && format != RECORD_FORMAT_EDITED)
@@ -75,7 +80,11 @@ int wk_record_decode(struct wk_record *out, wkim_slice in)
         c.bad |= out->version == 0;
     }
     out->time_in_doubt = first & WK_RECORD_TIME_IN_DOUBT;
-    out->file_ids = wk_slice(NULL, 0);
+    out->file_ids = out->routing = wk_slice(NULL, 0);
+    if (first & WK_RECORD_ROUTED) {
+        out->routing = wk_cursor_str16(&c);
+        c.bad |= out->routing.n == 0;
+    }
     if (first & WK_RECORD_LISTS_FILES) {
         out->file_ids = wk_cursor_str16(&c);
         c.bad |= out->file_ids.n == 0;

@@ -9,6 +9,7 @@
  * u64 updated_ms | str16 revoker | str16 original_digest.
  * From feature level 9, the format may have two more bits.  With WK_RECORD_LISTS_FILES, str16
  * file_ids stands right before the payload.  WK_RECORD_TIME_IN_DOUBT has no bytes.
+ * From level 10, with WK_RECORD_ROUTED, str16 routing (routing.h) stands before those two.
  * message_seq and timestamp are patched at fixed offsets when the slot numbers the message. */
 #ifndef WK_PROTO_RECORD_H
 #define WK_PROTO_RECORD_H
@@ -26,10 +27,12 @@ struct wk_record {
     wkim_slice revoker;           /* empty: not recalled */
     wkim_slice original_digest;   /* of the payload as sent, to recognize a repeated SEND */
     wkim_slice file_ids;          /* that its sender has listed, with a blank between two */
+    wkim_slice routing;           /* routing.h; it may be empty */
     bool time_in_doubt; /* The time of this version does not show that others have expired. */
 };
 #define WK_RECORD_LISTS_FILES 0x10
 #define WK_RECORD_TIME_IN_DOUBT 0x20
+#define WK_RECORD_ROUTED 0x40
 #define WK_RECORD_SEQ_OFFSET 12
 #define WK_RECORD_TIMESTAMP_OFFSET 20
 void wk_record_encode(struct wk_buf *out, const struct wk_record *r);

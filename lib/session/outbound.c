@@ -230,6 +230,7 @@ int wk_session_recv_copy(struct wk_session *s, const struct wk_record *r, wkim_s
                     .client_msg_no = r->client_msg_no,
                     .stream_no = stream ? r->stream_no : wk_slice(NULL, 0),
                     .topic = r->topic,
+                    .routing = r->routing,
                     .payload = r->payload },
     };
     if (sealed)

@@ -37,6 +37,9 @@ static uint8_t channel_format_of(const struct wk_row_channel *row)
 {
     if (row->root_seq || row->has_threads)
         return FORMAT;
+    if (row->agent_group || row->max_agent_turns || row->max_hop_depth || row->agent_turns ||
+        row->policy_changes || row->loop_reported_ms)
+        return 9;
     if (row->hidden_to[0] || row->hidden_to[1])
         return 8;
     if (row->open || row->slow_mode_s)
@@ -48,6 +51,26 @@ static uint8_t channel_format_of(const struct wk_row_channel *row)
     if (row->has_roles || row->known_only)
         return 4;
     return row->history || row->renewed ? 3 : 2;
+}
+
+static void channel_put_agents(struct wk_buf *b, const struct wk_row_channel *row)
+{
+    wk_buf_u8(b, row->agent_group);
+    wk_buf_u8(b, row->max_agent_turns);
+    wk_buf_u8(b, row->max_hop_depth);
+    wk_buf_u8(b, row->agent_turns);
+    wk_buf_varint(b, row->policy_changes);
+    wk_buf_varint(b, row->loop_reported_ms);
+}
+
+static void channel_take_agents(struct wk_cursor *c, struct wk_row_channel *row)
+{
+    row->agent_group = wk_cursor_u8(c);
+    row->max_agent_turns = wk_cursor_u8(c);
+    row->max_hop_depth = wk_cursor_u8(c);
+    row->agent_turns = wk_cursor_u8(c);
+    row->policy_changes = wk_cursor_varint(c);
+    row->loop_reported_ms = wk_cursor_varint(c);
 }
 
 void wk_channel_put(struct wk_txn *t, uint32_t slot, const struct wk_channel_key *ch,
@@ -98,6 +121,8 @@ void wk_channel_put(struct wk_txn *t, uint32_t slot, const struct wk_channel_key
         wk_buf_varint(b, row->hidden_to[0]);
         wk_buf_varint(b, row->hidden_to[1]);
     }
+    if (format >= 9)
+        channel_put_agents(b, row);
     if (format >= 10) {
         wk_buf_varint(b, row->root_seq);
         wk_buf_u8(b, row->has_threads);
@@ -161,6 +186,8 @@ static int channel_decode(void *arg, wkim_slice value)
         row.hidden_to[0] = wk_cursor_varint(&c);
         row.hidden_to[1] = wk_cursor_varint(&c);
     }
+    if (format >= 9)
+        channel_take_agents(&c, &row);
     if (format >= 10) {
         row.root_seq = wk_cursor_varint(&c);
         row.has_threads = wk_cursor_u8(&c);

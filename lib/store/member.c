@@ -4,7 +4,7 @@
 #include "store/browse.h"
 #include "store/uncommitted.h"
 
-#define FORMAT 1
+#define FORMAT 2 /* Up to 1: join_seq */
 
 static void member_list_key(struct wk_key *k, uint32_t slot, const struct wk_channel_key *ch,
                             uint8_t list)
@@ -31,11 +31,16 @@ void wk_member_put(struct wk_txn *t, uint32_t slot, const struct wk_channel_key 
 
     member_key(&k, slot, ch, list, uid);
     struct wk_buf *b = wk_txn_put_begin(t, WK_COLUMN_METADATA, &k, 40);
-    wk_buf_u8(b, FORMAT);
+    const bool has_attributes = row->attributes || row->attribute_changes;
+    wk_buf_u8(b, has_attributes ? FORMAT : 1);
     wk_buf_varint(b, row->id);
     wk_buf_varint(b, row->created_ms);
     wk_buf_varint(b, row->updated_ms);
     wk_buf_varint(b, row->join_seq);
+    if (has_attributes) {
+        wk_buf_u8(b, row->attributes);
+        wk_buf_varint(b, row->attribute_changes);
+    }
     wk_txn_put_end(t);
 }
 
@@ -64,11 +69,15 @@ int wk_member_decode(void *arg, wkim_slice value)
     struct wk_cursor c = wk_cursor(value);
     struct wk_row_member row = { 0 };
 
-    (void)wk_row_format(&c, FORMAT);
+    const uint8_t format = wk_row_format(&c, FORMAT);
     row.id = wk_cursor_varint(&c);
     row.created_ms = wk_cursor_varint(&c);
     row.updated_ms = wk_cursor_varint(&c);
     row.join_seq = wk_cursor_varint(&c);
+    if (format >= 2) {
+        row.attributes = wk_cursor_u8(&c);
+        row.attribute_changes = wk_cursor_varint(&c);
+    }
     if (c.bad || wk_cursor_left(&c) != 0)
         return WKIM_ECORRUPT;
     *(struct wk_row_member *)arg = row;

@@ -220,6 +220,11 @@ struct wk_row_channel {
     /* From feature level 10 (im/channel/thread_channels.h). */
     uint64_t root_seq; /* of a thread: the number of its root in the parent; 0: it has no link */
     bool has_threads;  /* A thread has been linked to one of its messages. */
+    /* From feature level 10: an agent group's policy (im/agent_requests.h), and a chat's part in
+     * the loop guard (im/message/turns.h). */
+    bool agent_group;
+    uint8_t max_agent_turns, max_hop_depth, agent_turns;
+    uint64_t policy_changes, loop_reported_ms;
 };
 void wk_channel_put(struct wk_txn *t, uint32_t slot, const struct wk_channel_key *ch,
                     const struct wk_row_channel *row);
@@ -239,7 +244,19 @@ enum wk_list_kind {
     WK_LIST_SOURCE = 4, /* who the data source last named as subscribers */
     WK_LIST_KINDS = 5
 };
-struct wk_row_member { uint64_t id, created_ms, updated_ms; uint64_t join_seq; };
+/* From feature level 10, what a subscriber of an agent group is (im/channel/waking.h). */
+enum wk_member_attribute {
+    WK_MEMBER_AGENT = 1,
+    WK_MEMBER_TARGETED = 2, /* The member gets only the messages that wake them. */
+    WK_MEMBER_READ_ONLY = 4,
+    WK_MEMBER_ATTRIBUTES = 7
+};
+struct wk_row_member {
+    uint64_t id, created_ms, updated_ms;
+    uint64_t join_seq;
+    uint64_t attribute_changes;
+    uint8_t attributes;
+};
 void wk_member_put(struct wk_txn *t, uint32_t slot, const struct wk_channel_key *ch, uint8_t list,
                    wkim_slice uid, const struct wk_row_member *row);
 void wk_member_delete(struct wk_txn *t, uint32_t slot, const struct wk_channel_key *ch,

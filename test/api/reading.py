@@ -21,7 +21,7 @@ PORTS = {"API": "http", "MANAGER": "manager", "CLIENT": "client"}
 SEARCH = "/plugins/wk.plugin.search/"
 # They read, but no message or list of this world makes them long. The demo's pages are left out with its port.
 SHORT = """
-/ /channel/info /channel/max_message_seq /channel/reads /channel/retention /channel/send_ban /cluster/allslot /cluster/backup
+/ /channel/info /channel/members /channel/max_message_seq /channel/reads /channel/retention /channel/send_ban /cluster/allslot /cluster/backup
 /cluster/channel/status /cluster/channels /cluster/channels/:id/:type/config /cluster/channels/:id/:type/localReplica
 /cluster/channels/:id/:type/replicas /cluster/conversations /cluster/devices /cluster/devtools/checkLogConflict /cluster/health
 /cluster/info /cluster/logs /cluster/node /cluster/nodes /cluster/nodes/:id/channels /cluster/simpleNodes /cluster/slots
@@ -42,6 +42,7 @@ SHORT = """
 # Unless the method is GET, these change something, or may. They are never repeated.
 WRITES = """
 /channel /channel/batch /channel/blacklist_add /channel/blacklist_remove /channel/blacklist_remove_all /channel/blacklist_set
+/channel/member_attributes
 /channel/delete /channel/info /channel/read /channel/retention /channel/send_ban /channel/subscriber_add /channel/subscriber_remove
 /channel/subscriber_remove_all /channel/whitelist_add /channel/whitelist_remove /channel/whitelist_remove_all /channel/whitelist_set
 /cluster/* /cluster/backup /cluster/backup/stream /cluster/backup/stream/close /cluster/backup/stream/read /cluster/backup/stream/renew

@@ -18,6 +18,7 @@ import wkproto
 from receiver import Endpoint, Receiver
 
 GROUP = {"channel_id": "room", "channel_type": 2}
+TEAM = {"channel_id": "team", "channel_type": 12}
 HELLO = base64.b64encode(b'{"type":1,"content":"hello"}').decode()
 KINDS = {"string": str, "integer": int, "number": (int, float), "boolean": bool, "array": list, "object": dict,
          "null": type(None)}
@@ -122,6 +123,7 @@ class Docs(srv.Running, unittest.TestCase):
         """What the examples speak of; again before each, since some of them change it."""
         for channel in ("room", "old-room"):
             self.ok("POST", "/channel", {**GROUP, "channel_id": channel, "subscribers": ["alice", "bob", "carol"]})
+        self.ok("POST", "/channel", {**TEAM, "member_specs": [{"uid": "coder", "role": "agent"}]})
         self.ok("POST", "/channel/blacklist_set", {**GROUP, "uids": ["mallory"]})
         self.ok("POST", "/channel/whitelist_set", {**GROUP, "uids": ["alice", "bob"]})
         self.ok("POST", "/user/systemuids_add", {"uids": ["support"]})
@@ -273,7 +275,7 @@ class Docs(srv.Running, unittest.TestCase):
         self.addCleanup(hook.close)
         self.server = self.serve({"mode": "debug", "push": {"httpAddr": hook.url, "badge": True}, "webhook": {
             "focusEvents": ["msg.notify", "msg.offline", "user.onlinestatus", "group.change", "msg.report", "msg.stream", "msg.unread",
-                            "user.session.status"],
+                            "user.session.status", "agent.loop_limit"],
             "unreadAfter": "1s",
             "httpAddr": hook.url, "before_send": {"enabled": True, "http_addr": hook.url, "timeout": "30s"}}})
         spec = self.ok("GET", "/docs/openapi.json")
@@ -284,6 +286,8 @@ class Docs(srv.Running, unittest.TestCase):
         message_id = self.ok("POST", "/message", {**GROUP, "client_msg_no": "hello-1"})["message_idstr"]
         self.ok("POST", "/message/report", {**GROUP, "login_uid": "bob", "message_id": message_id})
         self.ok("POST", "/group/create", {"login_uid": "alice", "uids": ["bob"]})
+        self.ok("POST", "/channel", {**TEAM, "member_specs": [{"uid": "coder", "role": "agent"}]})
+        self.server.post("/message/send", {**TEAM, "from_uid": "coder", "payload": HELLO, "agent_routing": {"hop_depth": 17}})
         self.send("answer-1", is_stream=1)
         self.ok("POST", "/message/event", {**GROUP, "client_msg_no": "answer-1", "event_id": "1", "event_type": "stream.finish",
                                            "payload": {"snapshot": {"kind": "text", "text": "hello"}}})

@@ -120,7 +120,7 @@ class Events(srv.Running, unittest.TestCase):
         seen = self.message(server)
         self.assertEqual(base64.b64decode(seen["stream_data"]).decode(), "Hello ☃\n\"")
         self.assertEqual(seen["event_meta"]["open_event_count"], 1)
-        self.delta(server, "e3", "!")
+        self.delta(server, "e3", "!", text_offset=len("Hello ☃\n\"".encode()))    # It shows that the crash has cut nothing.
         status, answer = self.event(server, "e4", "stream.close", payload={"end_reason": 2})
         self.assertEqual((status, answer["data"]["msg_event_seq"]), (200, 1))
         server.kill()

@@ -230,6 +230,13 @@ class Calls:
         self.ok("/channel/subscriber_remove_all", {"channel_id": n, **GROUP})
         return lambda: self.same(self.members("subscribers", n), [])
 
+    @route("/channel/member_attributes")
+    def attributes(self, n):
+        team = {"channel_id": n, "channel_type": 12}
+        self.ok("/channel", {**team, "member_specs": [{"uid": "u1", "role": "agent"}]})
+        self.ok("/channel/member_attributes", {**team, "updates": [{"uid": "u1", "read_only": True}]})
+        return lambda: self.same(self.get("/channel/members", **team)["members"][0]["read_only"], True)
+
     @route("/tmpchannel/subscriber_set")
     def temporary(self, n):
         self.ok("/tmpchannel/subscriber_set", {"channel_id": n, "uids": ["u1", "u2"]})

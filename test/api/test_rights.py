@@ -45,6 +45,7 @@ NO_ROW = {
         "/user/token /user/token/batch /user/device_quit GET:/user/devices /user/update_plugin_no /user/send_ban "
         "GET:/user/send_ban /message/cmd/bind /message/cmd/unbind GET:/route GET:/cluster/users GET:/cluster/devices "
         "GET:/cluster/conversations GET:/cluster/messages GET:/connz /conn/kick /conn/remove "
+        "/channel /channel/subscriber_add /channel/member_attributes "
         "/plugins/wk.plugin.search/search /plugin/bind GET:/plugin/bind /plugin/unbind",
 }
 USER_FIELDS = {"uid", "login_uid", "from_uid", "sender_uid"}

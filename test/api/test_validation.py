@@ -186,7 +186,7 @@ class Rules(srv.Running, unittest.TestCase):
             self.ok(path, {**GROUP, **more, name: ["eve"]})
             self.refused(f"did you mean {name}?", path, {**GROUP, **more, other: ["ben"]})
             for absent in {}, {name: None}:
-                self.refused(name + " is required", path, {**GROUP, **more, **absent})
+                self.refused(name + " or member_specs" * bool(more) + " is required", path, {**GROUP, **more, **absent})
             self.assertTrue(listed())
             self.ok(path, {**GROUP, **more, name: []})
             self.assertFalse(listed())

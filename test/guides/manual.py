@@ -37,6 +37,7 @@ PAGES = [
     "operations/restic",
     "operations/security",
     "features/backend",
+    "features/agent-groups",
     "features/streams",
     "operations/migration",
     "operations/import-history",

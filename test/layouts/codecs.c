@@ -81,9 +81,11 @@ ROW(channel_row, struct wk_row_channel,
     M(members_version) M(n_subscribers) M(n_allow) M(n_deny) M(created_ms) M(updated_ms)
     M(erased_to) M(holed_to) M(sized_to) M(sized_bytes) M(keep.set) M(keep.age_s) M(keep.messages)
     M(keep.bytes) M(folded_revision) M(send_bans_lifted) M(send_ban_direct) M(open) M(slow_mode_s)
-    M(hidden_to[0]) M(hidden_to[1]) M(root_seq) M(has_threads),
+    M(hidden_to[0]) M(hidden_to[1]) M(root_seq) M(has_threads) M(agent_group) M(max_agent_turns)
+    M(max_hop_depth) M(agent_turns) M(policy_changes) M(loop_reported_ms),
     wk_channel_put(txn, SLOT, &group, r), wk_channel_get(store, SLOT, &group, r), )
-ROW(member_row, struct wk_row_member, M(id) M(created_ms) M(updated_ms) M(join_seq),
+ROW(member_row, struct wk_row_member, M(id) M(created_ms) M(updated_ms) M(join_seq)
+    M(attribute_changes) M_IS(attributes, WK_MEMBER_ATTRIBUTES),
     wk_member_put(txn, SLOT, &group, WK_LIST_SUBSCRIBER, UID, r),
     wk_member_get(store, SLOT, &group, WK_LIST_SUBSCRIBER, UID, r), )
 ROW(device_row, struct wk_row_device, M(level) M(token) M(created_ms) M(updated_ms) M(expires_ms),
@@ -111,7 +113,8 @@ ROW(slot_count_row, struct numbers, M_IS(count, 64), wk_slot_count_put(txn, r->c
 LAYOUT(message_record, struct wk_record,
        M(flags) M(setting) M(channel_type) M(message_id) M(message_seq) M(timestamp_ms) M(expire_s)
        M(client_seq) M(channel_id) M(from_uid) M(client_msg_no) M(topic) M(stream_no) M(payload)
-       M(version) M(updated_ms) M(revoker) M(original_digest) M(file_ids) M(time_in_doubt),
+       M(version) M(updated_ms) M(revoker) M(original_digest) M(file_ids) M(time_in_doubt)
+       M(routing),
        wk_record_encode(out, r), wk_record_decode(r, in) == WKIM_OK, )
 LAYOUT(send_command, struct im_send_head,
        M_IS(bits, IM_SEND_LIST | IM_SEND_DEVICE) M(conn) M(uids) M(device_id) M(push),
@@ -126,7 +129,7 @@ LAYOUT(event_command, struct im_event,
        M(channel_type) M(message_id) M(occurred_ms) M(now_ms) M(old_seq) M(text_offset) M(actor)
        M(stored_id) M(channel_id) M(from_uid) M(client_msg_no) M(event_id) M(type) M(key)
        M(visibility) M(given_type) M(payload) M(delta) M(snapshot) M(error) M(second_half)
-       M(first_half) M(allows_longer) M(must_withdraw),
+       M(first_half) M(allows_longer) M(must_withdraw) M(shows_addition) M(routing) M(attempt),
        im_event_encode(out, r), im_event_decode(r, in) == WKIM_OK, )
 LAYOUT(event_push, struct im_event_push,
        M(channel_type) M(stored_id) M(only) M(event.timestamp) M(event.id) M(event.type)
@@ -135,7 +138,8 @@ LAYOUT(event_push, struct im_event_push,
 LAYOUT(lane_row, struct im_lane,
        M(event_id) M(type) M(visibility) M(error) M(from_uid) M(snapshot) M(kept) M(seen)
        M(reuses_ids) M(edited) M(seals) M(text) M(has_snapshot) M(first_half) M_IS(status, 1)
-       M(end_reason) M(seq) M(occurred_ms) M(message_id) M(chunk_next),
+       M(end_reason) M(seq) M(occurred_ms) M(message_id) M(chunk_next) M(has_gap)
+       M(attempt) M(routing),
        im_lane_row_encode(out, r), im_lane_row_decode(r, in) == WKIM_OK,
        .saves_seen = true, .saves_intact = true, .saves_seal = true, .saves_half = true)
 LAYOUT(feed_change, struct im_change, M_IS(kind, 2) M(channel) M(list) M(seq) M(uid) M(text),

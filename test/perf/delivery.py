@@ -4,7 +4,8 @@
 to a user who is offline, and a delivery is one copy of a group's message with its RECVACK.  Each runs without and with
 msg.offline and msg.push.  The clients send one message at a time, so that both programs have the same rounds.  Background work
 only adds instructions, so the least of several counts is taken.  `http-send` and `http-page` count a back-end's direct
-message and a page of 20 messages in the same way.
+message and a page of 20 messages in the same way.  `agents` counts a message that wakes one agent of an agent group, with 500
+against 5 idle agents who are all connected.  It needs no baseline.
 
 `silent` is the rate of a group in which a tenth of the members never acknowledge, as a ratio to that of the same group when all
 acknowledge, and when that tenth is offline and so causes the same events.  It is measured once the first messages are overdue.
@@ -13,6 +14,7 @@ acknowledge, and when that tenth is offline and so causes the same events.  It i
 import argparse
 import base64
 import contextlib
+import itertools
 import os
 import pathlib
 import re
@@ -30,8 +32,8 @@ from programs import SERVER, Api, Failed, Node, Program, Wkim
 import wkproto  # programs.py has put test/api on the path
 from receiver import Endpoint
 
-INSTRUCTIONS_TARGET, RATE_TARGET = 1.03, 0.9
-ROWS = ["send", "delivery", "http-send", "http-page", "silent"]
+INSTRUCTIONS_TARGET, RATE_TARGET, AGENTS_TARGET = 1.03, 0.9, 2
+ROWS = ["send", "delivery", "http-send", "http-page", "agents", "silent"]
 GROUP_SIZE, PAGE_SIZE, COUNTS = 40, 20, 6
 OVERDUE_S = 11
 COMMON = {"storage.segmentSize": "8MiB", "cluster.slotCount": "4", "disableEncryption": "true"}
@@ -136,6 +138,23 @@ def request_instructions(program: pathlib.Path, load: str, requests: int) -> flo
     return min(counts) / requests
 
 
+def waking_instructions(agents: int, messages: int) -> float:
+    """Of a message that wakes one of so many agents, each time another."""
+    team, uids = {"channel_id": "team", "channel_type": 12}, [f"agent{i}" for i in range(agents)]
+    counts: list[int] = []
+    with running(SERVER, CountedNode, 1, False, COMMON) as (server, _), contextlib.ExitStack() as clients:
+        api, (host, port) = Api(server.http), server.nodes[0].address.split(":")
+        api.post("/channel", {**team, "subscribers": ["ann"], "member_specs": [{"uid": uid, "role": "agent"} for uid in uids]})
+        readers = itertools.cycle([(uid, clients.enter_context(contextlib.closing(wkproto.login((host, int(port)), uid)))) for uid in uids])
+        for _ in range(COUNTS):
+            with server.nodes[0].counting(counts):
+                for uid, reader in itertools.islice(readers, messages):
+                    api.post("/message/send", {**team, "from_uid": "ann", "payload": "aGk=", "agent_routing": {"wake_uids": [uid]}})
+                    if not reader.wait("RECV"):
+                        raise Failed(f"{uid} was not woken")
+    return min(counts) / messages
+
+
 def print_instructions(name: str, old: float, new: float) -> None:
     print(f"{name:22} {new:12,.0f} instructions, {new / old:.3f} times the baseline's (target: at most {INSTRUCTIONS_TARGET})",
           flush=True)
@@ -181,6 +200,9 @@ def main() -> None:
     for load in rows:
         if load.startswith("http-"):
             print_instructions(load, *(request_instructions(program, load, args.messages) for program in programs))
+        elif load == "agents":
+            few, many = (waking_instructions(agents, args.messages) for agents in (5, 500))
+            print(f"{load:22} {many:12,.0f} instructions, {many / few:.3f} times those with 5 (target: at most {AGENTS_TARGET})", flush=True)
         elif load != "silent":
             for with_events in False, True:
                 print_instructions(load + " with events" * with_events,

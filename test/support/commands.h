@@ -25,6 +25,7 @@ uint64_t commands_roll(struct commands *c, uint64_t n); /* 0 .. n-1 */
 /* Clears *body and writes the next command into it; returns its operation. */
 uint16_t commands_next(struct commands *c, struct wk_buf *body);
 void commands_group_change(struct commands *c, struct wk_buf *out); /* appends an im_group_change */
+void commands_agents_change(struct commands *c, struct wk_buf *out);
 bool commands_has(uint16_t op); /* it is among those that are drawn */
 void commands_due(struct commands *c, struct wk_buf *out);
 /* commands_devices.c */

@@ -4,6 +4,7 @@
 #include <stdio.h>
 
 #include "im/files/file_records.h"
+#include "proto/routing.h"
 #include "proto/thread_id.h"
 
 #define FILES 6
@@ -32,7 +33,7 @@ static void files_payload(uint64_t number, struct wk_buf *out)
 void commands_send_encode(const struct commands *c, struct wk_buf *out, struct im_send_head h,
                           struct wk_record r)
 {
-    struct wk_buf files = WK_BUF_INIT;
+    struct wk_buf files = WK_BUF_INIT, routing = WK_BUF_INIT;
     struct wk_thread_name thread;
 
     if (c->threads && r.message_id % 5 == 0) {
@@ -41,11 +42,17 @@ void commands_send_encode(const struct commands *c, struct wk_buf *out, struct i
         r.channel_type = WKIM_CHANNEL_THREAD;
         r.channel_id = wk_thread_id_write(&thread, group.type, group.id, h.root_seq);
     }
+    if (r.channel_type == WKIM_CHANNEL_AGENT_GROUP && r.message_id % 4) {
+        wk_routing_encode(&routing,
+                          &(struct wk_routing){ .turn = WK_TURN_AGENT, .reports_loop = true });
+        r.routing = wk_buf_slice(&routing);
+    }
     if (r.message_id % 16 == 3 || r.message_id % 16 == 6) {
         files_payload((uint64_t)r.message_id / 16, &files);
         r.payload = wk_buf_slice(&files);
     }
     im_send_encode(out, &h, &r);
+    wk_buf_fini(&routing);
     wk_buf_fini(&files);
 }
 

@@ -1,4 +1,5 @@
 #include "commands.h"
+#include "im/agent_requests.h"
 #include "im/channel/roles.h"
 
 #define roll(n) commands_roll(c, n)
@@ -96,4 +97,27 @@ void commands_flags(struct commands *c, struct wk_buf *out, size_t start)
         wk_buf_u64(out, flags % 5);
         wk_buf_u64(out, flags % 7);
     }
+}
+
+void commands_agents_change(struct commands *c, struct wk_buf *out)
+{
+    struct im_agent_change r = { .key.type = WKIM_CHANNEL_AGENT_GROUP, .now_ms = c->now_ms };
+    struct wk_buf members = WK_BUF_INIT;
+
+    r.key.id = wk_slice(&"g0g1g2g3"[2 * roll(4)], 2);
+    if (c->named.id.p)
+        r.key = c->named;
+    r.kind = (uint8_t)roll(IM_AGENTS_UPDATE + 1);
+    r.max_agent_turns = (uint8_t)roll(3);
+    r.max_hop_depth = (uint8_t)roll(3);
+    for (uint64_t i = roll(5); i < 5; i += 1 + roll(3)) {
+        struct im_agent_member m = { .uid = wk_slice(&"u0u1u2u3u4"[2 * i], 2) };
+
+        m.attributes = (uint8_t)roll(WK_MEMBER_ATTRIBUTES + 1);
+        m.given = (uint8_t)roll(WK_MEMBER_ATTRIBUTES + 1);
+        im_agent_member_encode(&members, &m);
+    }
+    r.members = wk_buf_slice(&members);
+    im_agent_change_encode(out, &r);
+    wk_buf_fini(&members);
 }

@@ -10,6 +10,7 @@ import subprocess
 import sys
 import threading
 import unittest
+from concurrent.futures import ThreadPoolExecutor
 from unittest import mock
 
 from test_remote import srv
@@ -102,6 +103,44 @@ class Streams(srv.Running, unittest.TestCase):
             yield "Second try"
         self.assertTrue(bot.stream("ann", repeated(), client_msg_no="a"))
         self.assertEqual(self.shown(), "Second try")
+
+    def test_a_later_call_takes_an_open_answer_over(self):
+        bot, overtaken = self.start(), threading.Event()
+
+        def later():
+            yield "new"
+            self.await_text("new")
+            overtaken.set()
+            self.assertFalse(first.result(60))
+            yield " text"
+
+        def earlier():
+            yield "old"
+            overtaken.wait(60)
+            yield " and stale"
+        with ThreadPoolExecutor(1) as thread:
+            first = thread.submit(bot.stream, "ann", earlier(), client_msg_no="a")
+            srv.eventually(lambda: self.assertTrue(self.server.post("/conversation/sync", {"uid": "ann", "msg_count": 1})[1]))
+            self.await_text("old")
+            self.assertTrue(bot.stream("ann", later(), client_msg_no="a"))
+        self.assertEqual(self.shown(), "new text")
+
+    def test_a_client_outlives_failures_of_its_token_function(self):
+        self.server, failures = client_api.serve(self, None), []
+        (ws, api), secret = urls(self.server), client_api.Caller(self.server, "bot", flag=0).token
+
+        def token():
+            if failures:
+                raise failures.pop()
+            return secret
+        with SyncClient(ws, "bot", token=token, catch_up=api, timeout=120) as bot:
+            failures += [KeyError(), KeyError()]
+            self.server.kill()
+            self.server.start()
+            bot.send("ann", "back")
+            failures += [KeyError(), KeyError()]
+            self.assertTrue(bot.stream("ann", ["whole"]))
+        self.assertEqual(self.shown(), "whole")
 
     def test_a_last_half_stays_alone(self):
         self.assertTrue(self.start().stream("ann", ["\ud83c", "\udf89\ud83c"]))

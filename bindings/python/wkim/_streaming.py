@@ -96,7 +96,7 @@ class Lane:
 
 
 class Stopped(Exception):
-    """Somebody else has ended the stream."""
+    """Somebody else has ended the stream, or has taken it over."""
 
 
 class Answer:
@@ -104,6 +104,8 @@ class Answer:
         """With may_repeat, an earlier call may have begun this answer, which then starts again."""
         self._may_repeat = may_repeat
         self._api, self._turns, self._timeout, self._address = api, turns, timeout, address
+        if may_repeat:  # The server shuts out the calls that began before this one.
+            address["attempt"] = time.time_ns() // 1000
         self._urls = list(api.urls)
         self._main = Lane("main")
         self._lanes = {"main": self._main}
@@ -111,7 +113,7 @@ class Answer:
         self._news = asyncio.Event()
 
     async def write(self, pieces: Iterable[Piece] | AsyncIterable[Piece]) -> bool:
-        self._api.authorize()
+        self._authorize()
         reading = asyncio.create_task(self._read(pieces))
         reading.add_done_callback(lambda _: self._news.set())
         try:
@@ -133,6 +135,13 @@ class Answer:
         reading.cancel()
         await self._post(self._main, "finish")
         return complete
+
+    def _authorize(self) -> bool:
+        """While the token function fails, the last token is used."""
+        with contextlib.suppress(Error):
+            self._api.authorize()
+            return True
+        return False
 
     def _others(self) -> list[Lane]:
         return [lane for lane in self._lanes.values() if lane is not self._main and not lane.full]
@@ -196,7 +205,7 @@ class Answer:
                 raise
             lane.full = True  # long reasoning must not cost the answer
             return
-        if status in ("closed", "error", "cancelled"):
+        if status in ("closed", "error", "cancelled", "superseded"):
             raise Stopped
 
     async def _post_delta(self, lane: Lane) -> str:
@@ -250,9 +259,10 @@ class Answer:
             if status in (200, 409):
                 return result
             deadline = deadline or time.monotonic() + self._timeout
-            if status == 401 and not renewed:
-                self._api.authorize()
-                renewed = True
+            if status == 401 and not renewed and time.monotonic() <= deadline:
+                renewed = self._authorize()
+            elif "attempt" in body and "attempt needs feature level" in result:
+                del body["attempt"], self._address["attempt"]
             elif status < 500 and status not in (408, 429):
                 raise Error(Err.ECONFIG if "not_configured" in result else CODES.get(status, Err.EINVAL), result)
             elif status == 429 or time.monotonic() > deadline:

@@ -200,7 +200,8 @@ class Client:
         A piece is text of the answer, or (lane, text) for another lane, such as "reasoning".  None adds nothing.
         It needs the client API, and clientApi.streams on the server.  A failed request is repeated for up to timeout, a
         throttled one for longer, and no text is doubled or left out.  A plain iterable runs on a thread of its own, so
-        it may block.  If it raises, the stream ends with an error.  If this call is cancelled, so is the stream."""
+        it may block.  If it raises, the stream ends with an error.  If this call is cancelled, so is the stream.
+        A later call with the same client_msg_no, also of another process, takes an open answer over."""
         if self._catch_up is None:
             raise Error(Err.EINVAL, "stream() needs catch_up, the URL of the client API")
         if self._ended is not None:
@@ -314,7 +315,11 @@ class Client:
             del self._requests[key]
 
     def _current_token(self) -> str:
-        return self._token() if callable(self._token) else self._token
+        """The function may ask a back-end that is down for now, so its failure is one that may pass."""
+        try:
+            return self._token() if callable(self._token) else self._token
+        except Exception as error:
+            raise Error(Err.EAGAIN, "the token function failed: %r" % error) from error
 
     async def _log_in(self, url: str) -> ClientConnection:
         token = self._current_token()

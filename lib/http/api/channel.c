@@ -1,6 +1,6 @@
 /* Channels and their subscribers. */
 #include "http/answer.h"
-#include "http/api/channel_body.h"
+#include "http/api/agent_group.h"
 #include "http/route.h"
 #include "http/text.h"
 #include "node/service/flags.h"
@@ -26,6 +26,23 @@ static void channel_on_created(struct wk_http_call *c, const wkim_reply *reply)
         wk_answer_ok(r);
 }
 
+static void channel_create(struct wk_req *r, struct wk_channel_body *b)
+{
+    r->state = b;
+    wk_req_call(&r->call, channel_on_created, wk_channel_body_set(r, b, r->root, &r->call));
+}
+
+static void channel_set_flags(struct wk_req *r, struct wk_channel_body *b)
+{
+    wk_req_call(&r->call, wk_answer_then_ok, wk_channel_body_set(r, b, r->root, &r->call));
+}
+
+static void channel_add(struct wk_req *r, struct wk_channel_body *b)
+{
+    wk_channel_list_start(r, WKIM_LIST_SUBSCRIBER,
+                          b->reset == 1 ? WKIM_LIST_OP_SET : WKIM_LIST_OP_ADD, b, &b->subscribers);
+}
+
 void wk_api_channel(struct wk_req *r)
 {
     struct wk_channel_body *b = wk_req_alloc(r, sizeof(*b));
@@ -45,9 +62,8 @@ void wk_api_channel(struct wk_req *r)
     if (!wk_channel_history_ready(r, b))
         return;
     wk_strs_drop_blank(&b->subscribers);
-    r->state = b;
     r->failed_text = "创建或更新频道失败";
-    wk_req_call(&r->call, channel_on_created, wk_channel_body_set(r, b, r->root, &r->call));
+    wk_agent_group_dispatch(r, b, true, channel_create);
 }
 
 void wk_api_channel_info(struct wk_req *r)
@@ -63,7 +79,7 @@ void wk_api_channel_info(struct wk_req *r)
     if (!wk_channel_history_ready(r, &b))
         return;
     r->failed_text = "添加或更新频道信息失败！";
-    wk_req_call(&r->call, wk_answer_then_ok, wk_channel_body_set(r, &b, r->root, &r->call));
+    wk_agent_group_dispatch(r, &b, true, channel_set_flags);
 }
 
 static void channel_put_flag(struct wk_jsonbuf *b, const char *name, uint32_t flags, uint32_t flag)
@@ -175,8 +191,7 @@ void wk_api_subscriber_add(struct wk_req *r)
         return;
     }
     r->failed_text = "添加频道失败！";
-    wk_channel_list_start(r, WKIM_LIST_SUBSCRIBER,
-                          b.reset == 1 ? WKIM_LIST_OP_SET : WKIM_LIST_OP_ADD, &b, &b.subscribers);
+    wk_agent_group_dispatch(r, &b, false, channel_add);
 }
 
 void wk_api_subscriber_remove(struct wk_req *r)

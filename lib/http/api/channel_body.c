@@ -1,6 +1,7 @@
 #include "http/api/channel_body.h"
 
 #include "http/answer.h"
+#include "http/api/agent_group.h"
 #include "http/api/coded.h"
 #include "http/api/enforce.h"
 #include "http/route.h"
@@ -14,14 +15,21 @@
 #include <stddef.h>
 
 #define F(name, kind) WK_FIELD(struct wk_channel_body, name, kind)
-/* The flags come first, then members that only a creation has. */
-#define INFO_FIELDS 10
+#define FLAGS                                                                                      \
+    F(channel_id, STR), F(channel_type, U8), F(large, I64), F(ban, I64), F(disband, I64),          \
+    F(send_ban, I64), F(allow_stranger, I64), F(history, STR), F(open, JSON), F(slow_mode, JSON)
+#define POLICY                                                                                     \
+    {"agent_group_policy", WK_FIELD_OBJECT, offsetof(struct wk_channel_body, agent_group_policy),  \
+     wk_agent_policy_fields, WK_AGENT_POLICY_FIELDS, 0, 0}
+#define SPECS                                                                                      \
+    {"member_specs", WK_FIELD_OBJECTS, offsetof(struct wk_channel_body, member_specs),             \
+     wk_member_spec_fields, WK_MEMBER_SPEC_FIELDS, sizeof(struct wk_member_spec), 0}
 const struct wk_field wk_channel_fields[WK_CHANNEL_FIELDS] = {
-    F(channel_id, STR),     F(channel_type, U8), F(large, I64),
-    F(ban, I64),            F(disband, I64),     F(send_ban, I64),
-    F(allow_stranger, I64), F(history, STR),
-    F(open, JSON),          F(slow_mode, JSON),
-    F(reset, I64),          F(subscribers, STRS),
+    FLAGS, F(reset, I64), F(subscribers, STRS),
+};
+static const struct wk_field info_fields[] = {FLAGS, POLICY};
+static const struct wk_field create_fields[] = {
+    FLAGS, F(reset, I64), F(subscribers, STRS), SPECS, POLICY,
 };
 static const struct wk_field delete_fields[] = {
     F(channel_id, STR),
@@ -30,7 +38,7 @@ static const struct wk_field delete_fields[] = {
 };
 static const struct wk_field subscriber_fields[] = {
     F(channel_id, STR),      F(channel_type, U8),  F(reset, I64),
-    F(temp_subscriber, I64), F(subscribers, STRS),
+    F(temp_subscriber, I64), F(subscribers, STRS), SPECS,
 };
 static const struct wk_field remove_fields[] = {
     F(channel_id, STR),
@@ -49,8 +57,8 @@ static const struct wk_field temporary_fields[] = {
 #undef F
 /* Both bodies are the same struct, but each route reads other members of it. */
 const struct wk_body wk_body_channel_name = {"channelReq", wk_channel_fields, 2};
-const struct wk_body wk_body_channel_info = {"channelReq", wk_channel_fields, INFO_FIELDS};
-WK_BODY(channel_create, "channelReq", wk_channel_fields);
+WK_BODY(channel_info, "channelReq", info_fields);
+WK_BODY(channel_create, "channelReq", create_fields);
 WK_BODY(channel_delete, "channelReq", delete_fields);
 WK_BODY(channel_subscribers, "channelReq", subscriber_fields);
 WK_BODY(channel_remove, "channelReq", remove_fields);

@@ -14,9 +14,15 @@
 #define WK_UIDS_EMPTY "uids不能为空！"
 #define WK_PERSON_NO "个人频道不支持添加订阅者！"
 
+struct wk_agent_policy {
+    int64_t max_consecutive_agent_turns, max_hop_depth;
+};
+
 struct wk_channel_body {
     wkim_slice channel_id, history;
     struct wk_strs subscribers, uids;
+    struct wk_objects member_specs; /* of struct wk_member_spec */
+    struct wk_agent_policy agent_group_policy;
     const json_t *open, *slow_mode;
     int64_t large, ban, disband, send_ban, allow_stranger, reset, temp_subscriber, purge;
     uint8_t channel_type;
@@ -59,7 +65,7 @@ bool wk_channel_history_ready(struct wk_req *r, const struct wk_channel_body *b)
 /* Starts writing the flags; `json` is the object that b was decoded from. */
 int wk_channel_body_set(struct wk_req *r, const struct wk_channel_body *b, const json_t *json,
                         struct wk_http_call *c);
-/* Of a channel that is created. */
+/* Of a channel that a batch creates. */
 #define WK_CHANNEL_FIELDS 12
 extern const struct wk_field wk_channel_fields[WK_CHANNEL_FIELDS];
 /* Start a change of a list; its answer is the OK object. */

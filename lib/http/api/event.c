@@ -8,6 +8,7 @@
 #include "http/text.h"
 #include "node/service/user_event.h"
 #include "proto/event_payload.h"
+#include "proto/routing.h"
 
 #include <wkim/event.h>
 #include <wkim/update.h>
@@ -21,10 +22,11 @@
 struct event_body {
     wkim_slice channel_id, from_uid, client_msg_no, event_id, event_type, event_key, visibility;
     int64_t message_id, occurred_at, limit, text_offset;
-    uint64_t from_msg_event_seq;
+    uint64_t from_msg_event_seq, attempt;
+    struct wk_strs wake_uids;
     uint8_t channel_type, include_private;
     wkim_slice login_uid;
-    const json_t *payload, *enforce, *append_only;
+    const json_t *payload, *enforce, *append_only, *wake_all;
 };
 
 #define F(name, kind) WK_FIELD(struct event_body, name, kind)
@@ -33,6 +35,7 @@ static const struct wk_field event_fields[] = {
     F(client_msg_no, STR), F(event_id, STR), F(event_type, STR), F(event_key, STR),
     F(visibility, STR), F(occurred_at, I64), F(payload, JSON), F(enforce, BOOL),
     F(login_uid, STR), F(text_offset, I64), F(append_only, BOOL),
+    F(wake_uids, STRS), F(wake_all, BOOL), F(attempt, U64),
 };
 static const struct wk_field sync_fields[] = {
     F(channel_id, STR), F(channel_type, U8), F(from_uid, STR),
@@ -149,9 +152,30 @@ static void event_on_append_only(struct wk_http_call *c, const wkim_reply *reply
         event_on_coded(c, reply);
 }
 
+/* Appends whom the event wakes, if anybody.  False: the request has been answered. */
+static bool event_routing_of(struct wk_req *r, const struct event_body *b, struct wk_buf *out)
+{
+    if (!b->wake_uids.n && !json_is_true(b->wake_all))
+        return true;
+    json_t *given = json_pack("{s:O?,s:O?}", "wake_uids", wk_decode_member(r->root, "wake_uids"),
+                              "wake_all", b->wake_all);
+    const char *problem = given ? wk_routing_read(out, given) : NULL;
+
+    json_decref(given);
+    if (given && !out->oom && !problem)
+        return true;
+    wk_buf_fini(out);
+    if (problem)
+        wk_answer_error(r, problem);
+    else
+        wk_answer_code(r, WKIM_ENOMEM, NULL);
+    return false;
+}
+
 void wk_api_message_event(struct wk_req *r)
 {
     struct event_body b = {.text_offset = INT64_MIN};
+    struct wk_buf routing = WK_BUF_INIT;
     wkim_slice payload;
 
     if (wk_decode_object(r, &wk_body_event, &b) != WKIM_OK)
@@ -175,6 +199,8 @@ void wk_api_message_event(struct wk_req *r)
         wk_answer_code(r, WKIM_ENOMEM, NULL);
         return;
     }
+    if (!event_routing_of(r, &b, &routing))
+        return;
     const wkim_event e = {.size = sizeof(e),
                           .channel_id = b.channel_id,
                           .from_uid = b.from_uid.n ? b.from_uid : actor,
@@ -188,12 +214,15 @@ void wk_api_message_event(struct wk_req *r)
                           .occurred_ms = b.occurred_at > 0 ? (uint64_t)b.occurred_at : 0,
                           .append_only = json_is_true(b.append_only) && !placed,
                           .channel_type = b.channel_type};
-    const int rc = wk_event_put_as(wk_req_node(r), &e, actor, b.text_offset, wk_req_queue(r),
-                                   WKIM_TAG(&r->call));
+    const struct wk_event_options options = {actor, b.text_offset, wk_buf_slice(&routing),
+                                             b.attempt};
+    const int rc =
+        wk_event_put_as(wk_req_node(r), &e, options, wk_req_queue(r), WKIM_TAG(&r->call));
 
+    wk_buf_fini(&routing);
     if (e.append_only)
         wk_coded_call(r, event_on_append_only, rc);
-    else if (enforce || placed)
+    else if (enforce || placed || b.attempt || rc == WKIM_EUNSUPPORTED)
         wk_coded_call(r, event_on_coded, rc);
     else if (wk_req_try(&r->call, event_on, rc) != WKIM_OK)
         event_refuse(r, rc,

@@ -1,7 +1,7 @@
 /* Sending: /message/send, /message/sendbatch. */
 #include "http/answer.h"
 #include "base/hash.h"
-#include "http/api/channel_body.h"
+#include "http/api/agent_group.h"
 #include "http/api/coded.h"
 #include "http/api/enforce.h"
 #include "http/decode.h"
@@ -35,8 +35,18 @@ struct send_header {
     int64_t no_persist, red_dot, sync_once;
 };
 
+/* The validator and /docs need these fields.  The node reads them from the object's text. */
+struct send_routing {
+    struct wk_strs wake_uids;
+    const json_t *wake_all;
+    wkim_slice trace_id;
+    struct wk_decimal causation_msg_id;
+    uint32_t hop_depth;
+};
+
 struct send_body {
     struct send_header header;
+    struct send_routing agent_routing;
     wkim_slice client_msg_no, from_uid, sender_uid, channel_id, device_id, topic, payload;
     wkim_slice login_uid, thread_root_message_id;
     wkim_slice tag_key; /* between nodes of version 2; of no use here */
@@ -51,6 +61,14 @@ static const struct wk_field header_fields[] = {
     WK_FIELD(struct send_header, no_persist, I64),
     WK_FIELD(struct send_header, red_dot, I64),
     WK_FIELD(struct send_header, sync_once, I64),
+};
+
+static const struct wk_field routing_fields[] = {
+    WK_FIELD(struct send_routing, wake_uids, STRS),
+    WK_FIELD(struct send_routing, wake_all, BOOL),
+    WK_FIELD(struct send_routing, trace_id, STR),
+    WK_FIELD(struct send_routing, causation_msg_id, DECIMAL),
+    WK_FIELD(struct send_routing, hop_depth, U32),
 };
 
 #define F(name, kind) WK_FIELD(struct send_body, name, kind)
@@ -76,6 +94,8 @@ static const struct wk_field send_fields[] = {
     WK_FIELD_WITH(struct send_body, device_id, STR, WK_FIELD_TEXT),
     F(wait, I64),
     F(sender_uid, STR),
+    {"agent_routing", WK_FIELD_OBJECT, offsetof(struct send_body, agent_routing), routing_fields,
+     WK_COUNT(routing_fields), 0, 0},
     WK_FIELD(struct send_body, keep_unread, BOOL),
     F(file_ids, STRS),
     WK_FIELD_WITH(struct send_body, thread_root_message_id, STR, WK_FIELD_TEXT),
@@ -105,6 +125,7 @@ static const char *message_reason_text(const struct wk_req *r, const wkim_reply 
         [WKIM_REASON_CHANNEL_TYPE] = "the channel type is not valid",
         [WKIM_REASON_DISBAND] = "the channel is disbanded",
         [WKIM_REASON_SEND_BAN] = "sending is banned",
+        [WKIM_REASON_AGENT_LOOP] = "the agents have reached a limit of the group's policy",
     };
     const int reason = wkim_reply_reason(reply);
 
@@ -276,7 +297,7 @@ static int message_start(struct wk_req *r, const wkim_send *s)
     int rc = wk_stages_send(wk_req_node(r), s, wk_req_queue(r), WKIM_TAG(&r->call));
 
     /* The route has checked all other fields itself. */
-    if (s->n_file_ids && (rc == WKIM_EINVAL || rc == WKIM_EUNSUPPORTED)) {
+    if ((s->n_file_ids || s->routing.n) && (rc == WKIM_EINVAL || rc == WKIM_EUNSUPPORTED)) {
         wk_answer_code(r, rc, wkim_last_error()->text);
         return rc;
     }
@@ -503,6 +524,17 @@ static bool message_thread_ready(struct wk_req *r, const wkim_send *s, struct se
     return rc == WKIM_OK;
 }
 
+/* A routing that says nothing counts as none.  False: the request has been answered. */
+static bool message_take_routing(struct wk_req *r, const struct send_routing *given, wkim_send *s)
+{
+    const bool says_something = given->wake_uids.n || json_is_true(given->wake_all) ||
+                                given->trace_id.n || given->causation_msg_id.value ||
+                                given->hop_depth;
+
+    return !says_something ||
+           wk_agent_routing_text(r, wk_decode_member(r->root, "agent_routing"), &s->routing);
+}
+
 void wk_api_message_send(struct wk_req *r)
 {
     struct send_body b = no_body;
@@ -537,7 +569,8 @@ void wk_api_message_send(struct wk_req *r)
         s.subscribers = b.subscribers.p;
         s.n_subscribers = b.subscribers.n;
     }
-    if (!message_enforce_ready(r, s) || !message_require_sender(r, &s))
+    if (!message_enforce_ready(r, s) || !message_require_sender(r, &s) ||
+        !message_take_routing(r, &b.agent_routing, &s))
         return;
     const int async = wk_req_options(r)->send_async || wk_req_query_i64(r, "async") == 1;
 
@@ -556,7 +589,7 @@ void wk_api_message_send(struct wk_req *r)
         return;
     /* Events on a stream message follow at once: they must find it.  With enforce, the caller asks
      * for the verdict. */
-    if (async && b.wait != 1 && b.is_stream != 1 && !s.enforce && !s.n_file_ids &&
+    if (async && b.wait != 1 && b.is_stream != 1 && !s.enforce && !s.n_file_ids && !s.routing.n &&
         s.channel_type != WKIM_CHANNEL_THREAD && !message_channel_is_behind(state->sends))
         message_send_async(r, &s, has_channel);
     else

@@ -10,6 +10,7 @@
 #include "im/channel/sleepers.h"
 #include "im/channel/summary.h"
 #include "im/channel/tail.h"
+#include "im/channel/waking.h"
 #include "im/channel/watch.h"
 
 #define ID_BYTES_PER_WEIGHT 512 /* about what a channel with a short id costs */
@@ -60,6 +61,7 @@ void im_channel_free(struct im_channel *ch)
 {
     im_channel_forget_undenied(ch);
     im_readers_forget(ch);
+    im_attributes_forget(ch);
     for (int i = 0; i < WK_LIST_KINDS; i++)
         im_members_unref(ch->lists[i]);
     wk_blob_unref(ch->roles);
@@ -235,7 +237,9 @@ static int channel_add(struct im_slot *is, uint8_t type, wkim_slice id, struct i
         im_channel_copy_head(ch, from);
     for (int i = 0; from && i < WK_LIST_KINDS; i++)
         ch->lists[i] = from->lists[i] ? im_members_ref(from->lists[i]) : NULL;
-    int rc = is->original ? WKIM_OK : im_channel_read(is, ch);
+    int rc = from ? im_attributes_copy(ch, from) : WKIM_OK;
+    if (!is->original)
+        rc = im_channel_read(is, ch);
     if (rc == WKIM_OK)
         rc = im_channel_insert(is, ch);
     if (rc != WKIM_OK) {
@@ -284,20 +288,22 @@ int im_channel_row(struct im_slot *is, uint8_t type, wkim_slice id, struct wk_ro
 struct load_list {
     struct im_members *m;
     struct im_slot *is;
+    struct im_channel *ch;
 };
 
 static int channel_load_member(void *arg, wkim_slice uid, const struct wk_row_member *row)
 {
     struct load_list *l = arg;
-    (void)row;
     im_count_read(l->is, uid.n);
     int rc = im_members_add(&l->m, wk_slot_cluster(l->is->slot), uid);
+    if (rc >= 0 && row->attributes)
+        rc = im_attributes_note(l->is, l->ch, uid, row->attributes);
     return rc < 0 ? rc : 0;
 }
 
 int im_channel_read_list(struct im_slot *is, struct im_channel *ch, uint8_t list)
 {
-    struct load_list l = { .is = is };
+    struct load_list l = { .is = is, .ch = ch };
     struct wk_channel_key key = im_channel_key(ch);
     int rc = im_members_new(&l.m);
 
@@ -406,7 +412,8 @@ enum wk_call_result im_channel_get_handle(struct im_slot *is, struct wk_call *c)
         c->code = WKIM_ENOTFOUND;
     if (c->code == WKIM_OK) {
         c->number[0] = ch->row.n_subscribers;
-        c->number[1] = im_channel_flags(&ch->row);
+        c->number[1] = im_channel_flags(&ch->row) |
+                       (ch->row.agent_group ? WKIM_CHANNEL_FLAG_AGENT_GROUP : 0u);
         const struct im_live_info live = { .open = ch->row.open, .slow_mode = ch->row.slow_mode_s };
         if (live.open || live.slow_mode)
             im_live_info_encode(&c->out, &live);
@@ -445,6 +452,8 @@ int im_channel_set_apply(struct im_slot *is, struct wk_txn *txn, const struct im
         row.slow_mode_s = im_setting_after(row.slow_mode_s, q.slow_mode);
     }
     if (row.open && row.history == WK_HISTORY_JOINED) /* nothing records when a viewer joined */
+        return WKIM_EPROTO;
+    if (row.agent_group && row.large)
         return WKIM_EPROTO;
     im_channel_note_disband(is, ch, row.disband);
     ch->row = row;

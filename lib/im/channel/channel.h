@@ -70,6 +70,7 @@ struct im_list_change {
     uint64_t now_ms;
     wkim_slice uids; /* repeated str */
     wkim_slice accounts; /* for the choice of an owner (roles.h) */
+    wkim_slice attributes; /* empty, or a byte for each uid, which it gets if it is new */
 };
 enum wk_call_result im_list_split(struct im_slot *is, struct wk_call *c,
                                   const struct im_list_change *ch);

@@ -191,7 +191,8 @@ static int heal_add_member(void *arg, wkim_slice uid, const struct wk_row_member
     struct page *p = arg;
     const uint64_t read_seq = member->join_seq ? member->join_seq - 1 : 0;
     const bool shown = p->row.has_roles && p->newest <= read_seq;
-    const int rc = heal_add(p, uid, read_seq, shown ? IM_ENSURE_SHOWN : 0);
+    const bool has_none = member->attributes & WK_MEMBER_AGENT;
+    const int rc = has_none ? WKIM_OK : heal_add(p, uid, read_seq, shown ? IM_ENSURE_SHOWN : 0);
 
     if (rc != WKIM_OK || ++p->rows < STEP_ROWS)
         return rc;

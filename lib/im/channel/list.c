@@ -1,6 +1,8 @@
 /* Subscribers, allow and deny lists, and what their changes mean for conversations. */
 #include "im/channel/channel.h"
+#include "im/agent_requests.h"
 #include "im/channel/sleepers.h"
+#include "im/channel/waking.h"
 #include <wkim/channel.h>
 #include "im/channel/readers.h"
 #include "im/channel/revision.h"
@@ -28,6 +30,7 @@ int im_list_parse(struct im_list_change *ch, wkim_slice in, bool source, size_t 
                          IM_LIST_UNINVITES);
     const bool tagged = wk_cursor_left(&c) && *c.p == IM_TAG && wk_cursor_u8(&c);
     ch->accounts = tagged ? wk_cursor_str(&c) : WK_LIT("");
+    ch->attributes = WK_LIT("");
     ch->now_ms = wk_cursor_u64(&c);
     ch->uids = wk_cursor_rest(&c);
     if (c.bad || ch->list < first || ch->list > last)
@@ -94,12 +97,24 @@ struct lists {
     struct wk_buf added, removed; /* repeated str */
 };
 
+/* An agent reads the history from its start. */
+static int list_give_attributes(struct lists *l, wkim_slice uid, size_t i,
+                                struct wk_row_member *row)
+{
+    row->attributes = l->change->attributes.p[i];
+    if (row->attributes & WK_MEMBER_AGENT) {
+        row->join_seq = 0;
+        im_readers_forget(l->channel);
+    }
+    return im_attributes_note(l->is, l->channel, uid, row->attributes);
+}
+
 static int list_add_all(struct lists *l, struct im_members **m)
 {
     struct wk_cursor u = wk_cursor(l->change->uids);
     bool allow = l->change->list == WK_LIST_ALLOW && l->change->key.type == WKIM_CHANNEL_PERSON;
 
-    while (wk_cursor_left(&u)) {
+    for (size_t i = 0; wk_cursor_left(&u); i++) {
         wkim_slice uid = wk_cursor_str(&u);
         int rc = im_members_add(m, wk_slot_cluster(l->is->slot), uid);
         if (rc < 0)
@@ -111,6 +126,8 @@ static int list_add_all(struct lists *l, struct im_members **m)
                                      .created_ms = l->change->now_ms,
                                      .updated_ms = l->change->now_ms,
                                      .join_seq = l->channel->last_seq + 1 };
+        if (l->change->attributes.n && (rc = list_give_attributes(l, uid, i, &row)) != WKIM_OK)
+            return rc;
         wk_member_put(l->txn, wk_slot_id(l->is->slot), &l->change->key, l->change->list, uid, &row);
         im_readers_note_join(l->channel, l->change->list, uid, row.join_seq);
         IM_CHANGED(l->is, l->txn, .kind = IM_CHANGE_MEMBER, .channel = l->change->key,
@@ -137,6 +154,8 @@ static int list_remove_one(struct lists *l, struct im_members **m, wkim_slice ui
         wk_buf_str(&l->removed, uid);
         if (l->change->list == WK_LIST_SUBSCRIBER || l->change->list == WK_LIST_SOURCE)
             rc = im_revision_forget_receipts(l->is, l->txn, &l->change->key, uid);
+        if (rc >= 0 && l->change->list == WK_LIST_SUBSCRIBER)
+            rc = im_attributes_note(l->is, l->channel, uid, 0);
     }
     return rc < 0 ? rc : WKIM_OK;
 }
@@ -180,7 +199,7 @@ static bool list_is_visitor(const wkim_channel_id *id, wkim_slice uid)
 }
 
 /* Keeps those of *uids who should have the conversation, or those who should not.  It shows
- * messages, so it is for members who are not denied. */
+ * messages, so it is for members who are not denied.  An agent has none. */
 static int list_filter(struct lists *l, struct wk_buf *uids, bool entitled)
 {
     struct im_members *subscribers, *named, *denied;
@@ -202,7 +221,10 @@ static int list_filter(struct lists *l, struct wk_buf *uids, bool entitled)
         wkim_slice uid = wk_cursor_str(&u);
         const bool member = im_members_has(subscribers, uid) || list_is_visitor(&id, uid) ||
                             (list == WK_LIST_DENY && im_members_has(named, uid));
-        if ((member && (list == WK_LIST_SOURCE || !im_members_has(denied, uid))) == entitled)
+        const bool has_list = list == WK_LIST_SOURCE ||
+                              (!im_members_has(denied, uid) &&
+                               !(im_attributes_of(l->channel, uid) & WK_MEMBER_AGENT));
+        if ((member && has_list) == entitled)
             wk_buf_str(&kept, uid);
     }
     wk_buf_fini(uids);
@@ -273,6 +295,12 @@ int im_list_apply(struct im_slot *is, struct wk_txn *txn, const struct im_comman
         rc = im_channel_list(is, l.channel, c.list, &m);
     if (rc != WKIM_OK)
         return rc;
+    if (l.channel->row.agent_group && c.list == WK_LIST_SUBSCRIBER && c.op == WKIM_LIST_OP_ADD &&
+        !im_members_have_room(m, c.uids, IM_AGENT_GROUP_MEMBERS_MAX, SIZE_MAX)) {
+        if (cmd && cmd->call)
+            cmd->call->code = WKIM_ETOOBIG;
+        return WKIM_OK;
+    }
     struct im_members **slot = &l.channel->lists[c.list];
     if (c.op == WKIM_LIST_OP_SET || c.op == WKIM_LIST_OP_CLEAR)
         rc = list_remove_others(&l, slot);

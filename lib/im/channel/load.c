@@ -5,6 +5,7 @@
 #include "im/channel/channel.h"
 #include "im/channel/msgno.h"
 #include "im/channel/tail.h"
+#include "im/channel/waking.h"
 #include "im/channel/watch.h"
 #include "store/backend.h"
 
@@ -63,6 +64,11 @@ static void load_adopt_parts(struct im_slot *is, struct im_channel *from)
         is->msgno_bytes += im_msgnos_bytes(&from->msgnos) - im_msgnos_bytes(&unused);
         to->msgnos = from->msgnos;
         from->msgnos = unused;
+    }
+    if (from->lists[WK_LIST_SUBSCRIBER] && !to->lists[WK_LIST_SUBSCRIBER]) {
+        im_attributes_forget(to);
+        to->attributes = from->attributes;
+        from->attributes = NULL;
     }
     for (int list = 0; list < WK_LIST_KINDS; list++) {
         if (from->lists[list] && !to->lists[list])

@@ -1,6 +1,7 @@
 /* Receiver tags: which receivers the slot holds in memory for the channels that were sent to.  A
  * tag is the loaded list of a channel object, its key names the channel and the list's version. */
 #include "im/channel/channel.h"
+#include "im/channel/waking.h"
 #include <stdio.h>
 #include "proto/jsonrpc.h"
 
@@ -35,6 +36,7 @@ static void tag_drop(struct im_channel *ch)
 {
     im_members_unref(ch->lists[WK_LIST_SUBSCRIBER]); /* loaded again when it is needed */
     ch->lists[WK_LIST_SUBSCRIBER] = NULL;
+    im_attributes_forget(ch);
     im_channel_forget_undenied(ch);
     ch->tag_uses = 0;
 }

@@ -2,6 +2,7 @@
 #include "im/deliver/internal.h"
 #include "im/channel/channel.h"
 #include "im/channel/readers.h"
+#include "im/channel/waking.h"
 #include "im/cutoff.h"
 #include "im/deliver/live.h"
 #include "im/deliver/pace.h"
@@ -57,6 +58,19 @@ static int fanout_keep_root_readers(struct im_slot *is, struct im_channel *ch, u
     return rc;
 }
 
+/* A stream wakes nobody before its end (event/wake.c). */
+static int fanout_select_woken(struct im_slot *is, struct im_channel *ch, const struct wk_record *r,
+                               struct im_members **m)
+{
+    struct im_waking waking = { .sender = r->from_uid, .in_thread = r->channel_type != ch->type };
+    struct im_members *subscribers;
+    const int rc = im_channel_list(is, ch, WK_LIST_SUBSCRIBER, &subscribers);
+
+    if (!(r->setting & WKIM_SETTING_STREAM))
+        waking.routing = wk_routing_of(r->routing);
+    return rc == WKIM_OK ? im_waking_select(is, ch, &waking, m) : rc;
+}
+
 /* Receivers beside those whom the parcel names, unless it names all of them. */
 static int fanout_find_members(struct im_slot *is, struct im_channel *ch,
                                struct im_members *subscribers, struct im_parcel *p)
@@ -75,6 +89,8 @@ static int fanout_find_members(struct im_slot *is, struct im_channel *ch,
         rc = im_receivers_drop_denied(is, ch, &m);
     if (rc == WKIM_OK && p->root_seq)
         rc = fanout_keep_root_readers(is, ch, p->root_seq, &m);
+    if (rc == WKIM_OK && ch->row.agent_group && !p->is_event && !p->channel.command)
+        rc = fanout_select_woken(is, ch, &p->record, &m);
     if (m && m->n)
         p->members = m;
     else

@@ -17,11 +17,11 @@ static void cache_account(struct im_slot *is, struct im_stream *st, size_t bytes
 
 void im_cache_recount(struct im_slot *is, struct im_stream *st)
 {
-    size_t n = sizeof(*st) + st->key_n + st->address.cap;
+    size_t n = sizeof(*st) + st->key_n + st->address.cap + st->routing.cap;
 
     for (size_t i = 0; i < st->n_lanes; i++)
         n += sizeof(struct im_lane) + st->lanes[i]->snapshot.cap + st->lanes[i]->kept.cap +
-             st->lanes[i]->error.cap + st->lanes[i]->seen.cap;
+             st->lanes[i]->error.cap + st->lanes[i]->seen.cap + st->lanes[i]->routing.cap;
     cache_account(is, st, n);
 }
 
@@ -286,6 +286,7 @@ static int cache_add(struct im_slot *is, const struct im_event_target *t, const 
     wk_list_push(&ev->lru, &st->lru);
     atomic_fetch_add(&is->im->event_streams, 1);
     im_cache_recount(is, st);
+    im_gap_note_loaded(ev, st);
     *out = st;
     return WKIM_OK;
 }
@@ -310,7 +311,9 @@ static int cache_attach(struct im_slot *is, const struct im_event_target *t,
     if (!st->anchored && (r->message_seq || r->from_uid.n)) {
         wk_buf_clear(&st->from_uid);
         wk_buf_bytes(&st->from_uid, r->from_uid.p, r->from_uid.n);
-        if (st->from_uid.oom)
+        wk_buf_clear(&st->routing);
+        wk_buf_bytes(&st->routing, r->routing.p, r->routing.n);
+        if (st->from_uid.oom || st->routing.oom)
             return WKIM_ENOMEM;
         st->anchored = true;
         st->passing = !r->message_seq;

@@ -102,3 +102,23 @@ enum wk_call_result im_end_timed_out(struct im_slot *is, struct wk_call *c, stru
                (long long)st->message_id);
     return end_lanes(is, c, st, e, abandons);
 }
+
+int im_end_with_gaps(struct im_slot *is, struct wk_call *c, struct im_stream *st,
+                     const struct im_event *finish)
+{
+    const bool names_lane = !wk_slice_eq(finish->key, WK_LIT(IM_LANE_FINISH));
+    const wkim_slice gets_text = names_lane ? finish->key : WK_LIT("main");
+    struct im_event error = *finish;
+    int rc = WKIM_OK;
+
+    im_gap_make_error(&error);
+    error.visibility = WK_LIT("");
+    st->in_flight++; /* A command that fails at once must not free it. */
+    for (size_t i = 0; rc == WKIM_OK && i < st->n_lanes; i++) {
+        error.key = wk_buf_slice(&st->lanes[i]->key);
+        if (im_gap_stays(st->lanes[i], wk_slice_eq(error.key, gets_text) ? finish : NULL))
+            rc = im_event_put(is, c, st, &error, false);
+    }
+    st->in_flight--;
+    return rc == WKIM_OK && st->stale ? WKIM_EBUSY : rc;
+}

@@ -78,8 +78,13 @@ static enum wk_call_result event_delta(struct im_slot *is, struct wk_call *c, st
         return im_event_result(c, WKIM_EDENIED);
     const enum im_lane_repeat repeat = l ? im_lane_repeat_find(l, e) : IM_LANE_REPEAT_NONE;
     const uint64_t offset = l && l->text ? l->snapshot.n : 0;
+    const bool unchecked = im_gap_is_unchecked(is, st, e);
+    /* A command under way may be the one that carries the mark. */
+    const bool needs_mark = unchecked && (!l || !l->ahead || st->in_flight);
+    e->has_gap = l && l->has_gap && !(e->bits & IM_EVENT_OFFSET);
     if (repeat == IM_LANE_REPEAT_SAME && event_ids_count(st))
-        return im_event_answer(c, e, l->seq, l->status);
+        return unchecked && st->in_flight ? im_event_result(c, WKIM_EBUSY)
+                                          : im_event_answer(c, e, l->seq, l->status);
     if (!event_follows(l, e, offset))
         return im_event_result(c, WKIM_ECONFLICT);
     const struct im_event given = *e; /* as a repeat will look */
@@ -97,6 +102,9 @@ static enum wk_call_result event_delta(struct im_slot *is, struct wk_call *c, st
     im_lane_repeat_note(l, &given);
     l->reuses_ids |= repeat == IM_LANE_REPEAT_ID_ONLY;
     l->saves_seen = l->saves_half = true;
+    l->ahead |= unchecked;
+    if (e->bits & IM_EVENT_OFFSET && e->text_offset == offset)
+        l->has_gap = false;
     st->deltas++;
     e->text_offset = offset;
     if (e->bits & IM_EVENT_TEXT)
@@ -108,7 +116,7 @@ static enum wk_call_result event_delta(struct im_slot *is, struct wk_call *c, st
     /* A crash may lose the newest deltas, but that must not bring back the text that they have
      * replaced, or make later ones public. */
     const bool hides_text = l->needs_row || (!was_private && im_lane_private(l));
-    if (hides_text && !st->passing && c->code == WKIM_OK) {
+    if ((hides_text || needs_mark) && !st->passing && c->code == WKIM_OK) {
         l->unsaved = true;
         res = im_event_result(c, im_event_save_deltas(is, c, st, e, true));
     }
@@ -130,6 +138,8 @@ static enum wk_call_result event_store(struct im_slot *is, struct wk_call *c, st
             c, im_event_name_cause(c, WKIM_EINVAL, "stream.snapshot needs the lane's new content"));
     /* Under moderation, snapshots take the place of deltas. */
     e->opens |= e->actor.n || (st->streamed && e->bits & IM_EVENT_TEXT_WHOLE);
+    e->is_addition = e->shows_addition && kind == IM_EVENT_SNAPSHOT && im_lane_is_extended(l, e);
+    e->text_offset = l ? l->snapshot.n : 0;
     int rc = im_event_admit(is, c, st, e, kind);
     if (rc == WKIM_OK && kind == IM_EVENT_FINISH && is->im->opt.version3 && !e->actor.n)
         rc = im_version3_close_lanes(is, c, st, e);
@@ -242,6 +252,32 @@ static int event_check_append_only(const struct im_stream *st, struct im_event *
     return wk_event_payload_drop_snapshot(&e->payload, arena);
 }
 
+/* What a first stream.finish does before it closes the lanes. */
+static int event_prepare_finish(struct im_slot *is, struct wk_call *c, struct im_stream *st,
+                                struct im_event *e, struct wk_arena *arena)
+{
+    const struct im_lane *finish = im_stream_lane(st, WK_LIT(IM_LANE_FINISH));
+
+    if (finish && im_lane_terminal(finish))
+        return WKIM_OK;
+    const int rc = im_end_with_gaps(is, c, st, e);
+    return rc == WKIM_OK ? im_wake_prepare(is, c, st, e, arena) : rc;
+}
+
+/* Whether a later attempt at the answer has shut out the writer of this event. */
+static bool event_is_superseded(struct im_stream *st, const struct im_event *e)
+{
+    if (!e->attempt)
+        return false;
+    for (size_t i = 0; i < st->n_lanes; i++) {
+        if (st->lanes[i]->attempt > st->attempt)
+            st->attempt = st->lanes[i]->attempt;
+    }
+    if (e->attempt > st->attempt)
+        st->attempt = e->attempt;
+    return e->attempt < st->attempt;
+}
+
 /* Gives the event to its lane or lanes.  What it rewrites of the event lies in the arena. */
 static enum wk_call_result event_dispatch(struct im_slot *is, struct wk_call *c,
                                           struct im_stream *st, struct im_event *e,
@@ -259,8 +295,14 @@ static enum wk_call_result event_dispatch(struct im_slot *is, struct wk_call *c,
         return im_event_late(c, st, e, end);
     else if (e->bits & IM_EVENT_OFFSET && kind != IM_EVENT_DELTA)
         rc = event_check_append_only(st, e, kind, arena);
+    if (rc == WKIM_OK && kind == IM_EVENT_FINISH)
+        rc = event_prepare_finish(is, c, st, e, arena);
     if (rc != WKIM_OK)
         return im_event_result(c, rc);
+    if (kind == IM_EVENT_CLOSE && im_gap_stays(im_stream_lane(st, e->key), e)) {
+        im_gap_make_error(e);
+        return event_store(is, c, st, e, IM_EVENT_ERROR);
+    }
     if (e->seals || event_gives_up(st, e, kind))
         return im_end_all(is, c, st, e);
     if (kind == IM_EVENT_FINISH)
@@ -338,6 +380,9 @@ enum wk_call_result im_event_handle(struct im_slot *is, struct wk_call *c)
     enum im_event_kind kind = im_event_kind_of(e.type);
     if (e.actor.n && (rc = im_event_authorize(is, st, &e, kind)) != WKIM_OK)
         return im_event_result(c, rc);
+    if (event_is_superseded(st, &e))
+        return im_event_result(
+            c, im_event_name_cause(c, WKIM_ECONFLICT, "a later attempt has taken the answer over"));
     const char *refusal = e.actor.n ? NULL : im_version3_refusal(&is->im->opt, st, &e);
     if (refusal)
         return im_event_result(c, im_event_name_cause(c, WKIM_EINVAL, refusal));

@@ -41,6 +41,8 @@ static void flush_done(struct wk_call *c)
         struct im_stream *st = WK_CONTAINER(n, struct im_stream, flushing);
         if (rc != WKIM_OK && !st->gone)
             im_flush_failed(ev, st);
+        if (!st->gone && wk_list_empty(&st->dirty) && im_gap_is_marked(st))
+            wk_list_push(&ev->dirty, &st->dirty);
         if (st->gone && im_cache_clean(st))
             im_cache_drop(ev->is, st);
     }
@@ -56,6 +58,8 @@ bool im_flush_gather(struct im_stream *st, struct wk_buf *b)
 
     for (size_t i = 0; i < st->n_lanes && all; i++) {
         struct im_lane *l = st->lanes[i];
+        if (!l->unsaved)
+            im_gap_rest(l);
         if (!l->unsaved || (im_lane_terminal(l) && !l->settled))
             continue;
         wk_buf_clear(&key);
@@ -137,6 +141,12 @@ bool im_events_save(struct im_slot *is)
 {
     struct im_events *ev = is->events;
 
+    for (struct wk_list *n = ev->dirty.next; n != &ev->dirty; n = n->next) {
+        const struct im_stream *st = WK_CONTAINER(n, struct im_stream, dirty);
+
+        for (size_t i = 0; i < st->n_lanes; i++)
+            im_gap_rest(st->lanes[i]);
+    }
     if (!wk_list_empty(&ev->dirty))
         flush_run(ev);
     return !ev->flush_call && wk_list_empty(&ev->dirty);

@@ -16,6 +16,8 @@ struct im_stream {
     struct im_lane **lanes;
     size_t n_lanes, cap_lanes;
     struct wk_buf from_uid; /* of the message, else of its first event */
+    struct wk_buf routing;  /* of the message */
+    uint64_t attempt;       /* the highest that an event has had since it is in memory */
     struct im_members *first_members; /* without a stored message: see message/tell.h */
     int64_t message_id;
     uint64_t message_seq;   /* 0: it has no stored message, or is not in the cache */
@@ -130,7 +132,11 @@ void im_event_tell(struct im_slot *is, struct im_stream *st, const struct im_eve
 enum wk_call_result im_event_answer(struct wk_call *c, const struct im_event *e, uint64_t seq,
                                     uint8_t status);
 /* Returns code.  The node that asks shows the cause to the caller. */
-int im_event_name_cause(struct wk_call *c, int code, const char *cause);
+static inline int im_event_name_cause(struct wk_call *call, int code, const char *cause)
+{
+    wk_buf_lit(&call->out, cause);
+    return code;
+}
 void im_event_puts_stop(struct im_events *ev); /* the commands under way end without effect here */
 /* Takes the event through the gate of a room (message/gate.h), unless it is a back-end's. */
 int im_event_pass_gate(struct im_slot *is, struct wk_call *c, const struct im_stream *st,
@@ -196,6 +202,27 @@ enum wk_call_result im_end_all(struct im_slot *is, struct wk_call *c, struct im_
                                struct im_event *e);
 enum wk_call_result im_end_timed_out(struct im_slot *is, struct wk_call *c, struct im_stream *st,
                                      struct im_event *e);
+/* Ends with the error text_lost the lanes that the stream.finish would close with a gap. */
+int im_end_with_gaps(struct im_slot *is, struct wk_call *c, struct im_stream *st,
+                     const struct im_event *finish);
+
+/* wake.c */
+/* Completes a stream.finish that may wake members.  What it rewrites lies in the arena. */
+int im_wake_prepare(struct im_slot *is, struct wk_call *c, const struct im_stream *st,
+                    struct im_event *e, struct wk_arena *arena);
+wkim_slice im_wake_routing_json(const struct im_stream *st); /* of its finish; it may be empty */
+void im_wake_view(struct wk_buf *out, const struct im_stream *st); /* members of event_meta */
+
+/* gap.c */
+/* Whether the writer of this delta would not notice that it was lost. */
+bool im_gap_is_unchecked(const struct im_slot *is, const struct im_stream *st,
+                         const struct im_event *e);
+void im_gap_rest(struct im_lane *l); /* Its next piece takes the mark away. */
+bool im_gap_is_marked(const struct im_stream *st);
+void im_gap_note_loaded(struct im_events *ev, struct im_stream *st); /* The leader has loaded it. */
+/* Whether the lane would still have a gap after this end.  Either may be NULL. */
+bool im_gap_stays(const struct im_lane *l, const struct im_event *end);
+void im_gap_make_error(struct im_event *e); /* It then ends its lane with the error text_lost. */
 
 /* flush.c */
 void im_flush_want(struct im_events *ev); /* soon, or now when there is much */

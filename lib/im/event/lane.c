@@ -14,13 +14,17 @@
 /* No text has been erased from the lane.  Releases up to 0.7.0 neither set nor read this bit, so
  * the text in their rows counts as the rest of an erasure. */
 #define BIT_INTACT 64
+#define BIT_GAP 128
+#define CHUNK_BIT_AHEAD 16
+#define FORMAT_WITH_ATTEMPT 0x10 /* in the format of a row or chunk that ends with a u64 attempt */
+#define FORMAT_WITH_ROUTING 0x20 /* in that of a row that has `routing` behind its other texts */
 
 /* Older leaders refuse a request with further fields, and these options must work at every feature
  * level.  So they take the place of a text that the event does not use: the delta of an end, or the
  * error of any other event.  Their first byte never occurs in UTF-8. */
 #define OPTIONS_MARK 0xff
 #define OPTIONS_BYTES 6
-enum { OPTION_ALLOWS_LONGER = 1, OPTION_MUST_WITHDRAW = 2 };
+enum { OPTION_ALLOWS_LONGER = 1, OPTION_MUST_WITHDRAW = 2, OPTION_SHOWS_ADDITION = 4 };
 
 /* ---- the event ------------------------------------------------------------------------------- */
 
@@ -49,6 +53,7 @@ static void lane_take_options(struct im_event *e, wkim_slice *text)
         return;
     e->allows_longer = text->p[1] & OPTION_ALLOWS_LONGER;
     e->must_withdraw = text->p[1] & OPTION_MUST_WITHDRAW;
+    e->shows_addition = text->p[1] & OPTION_SHOWS_ADDITION;
     e->second_half = (uint16_t)(text->p[2] << 8 | text->p[3]);
     e->first_half = (uint16_t)(text->p[4] << 8 | text->p[5]);
     text->n = 0;
@@ -57,6 +62,7 @@ static void lane_take_options(struct im_event *e, wkim_slice *text)
 void im_event_encode(struct wk_buf *out, const struct im_event *e)
 {
     const int flags = (e->allows_longer ? OPTION_ALLOWS_LONGER : 0) |
+                      (e->shows_addition ? OPTION_SHOWS_ADDITION : 0) |
                       (e->must_withdraw ? OPTION_MUST_WITHDRAW : 0);
     const uint8_t options[OPTIONS_BYTES] = {
         OPTIONS_MARK, (uint8_t)flags, (uint8_t)(e->second_half >> 8), (uint8_t)e->second_half,
@@ -87,6 +93,10 @@ void im_event_encode(struct wk_buf *out, const struct im_event *e)
         wk_buf_u64(out, e->text_offset);
     if (e->bits & IM_EVENT_ACTOR)
         wk_buf_str(out, e->actor);
+    if (e->routing.n || e->attempt) {
+        wk_buf_str(out, e->routing);
+        wk_buf_u64(out, e->attempt);
+    }
 }
 
 int im_event_decode(struct im_event *e, wkim_slice in)
@@ -108,6 +118,10 @@ int im_event_decode(struct im_event *e, wkim_slice in)
     e->old_seq = e->bits & IM_EVENT_SEARCHED ? wk_cursor_u64(&c) : 0;
     e->text_offset = e->bits & IM_EVENT_OFFSET ? wk_cursor_u64(&c) : 0;
     e->actor = e->bits & IM_EVENT_ACTOR ? wk_cursor_str(&c) : wk_slice(NULL, 0);
+    if (wk_cursor_left(&c)) {
+        e->routing = wk_cursor_str(&c);
+        e->attempt = wk_cursor_u64(&c);
+    }
     lane_take_options(e, &e->delta);
     lane_take_options(e, &e->error);
     return c.bad || wk_cursor_left(&c) ? WKIM_EPROTO : WKIM_OK;
@@ -134,7 +148,8 @@ enum im_event_kind im_event_kind_of(wkim_slice type)
 void im_lane_fini(struct im_lane *l)
 {
     struct wk_buf *const all[] = { &l->key,      &l->event_id, &l->type, &l->visibility, &l->error,
-                                   &l->from_uid, &l->snapshot, &l->kept, &l->seen };
+                                   &l->from_uid, &l->snapshot, &l->kept, &l->seen,
+                                   &l->routing };
 
     for (size_t i = 0; i < sizeof(all) / sizeof(all[0]); i++)
         wk_buf_fini(all[i]);
@@ -210,7 +225,9 @@ static int lane_replace(struct im_lane *l, const struct im_event *e, wkim_slice 
     if (rc != WKIM_OK)
         return rc;
     l->edited |= e->actor.n && !extends;
-    l->rewritten |= cuts;
+    /* A later attempt starts the answer again, and may restore its own text after a crash. */
+    l->rewritten |= cuts && !(l->attempt && e->attempt > l->attempt);
+    l->has_gap = false;
     l->needs_row |= cuts || im_lane_has_whole_snapshot(l);
     lane_drop_whole_snapshot(l);
     l->text = text;
@@ -279,6 +296,8 @@ int im_lane_delta(struct im_lane *l, const struct im_event *e)
     }
     if (rc == WKIM_OK)
         l->status = IM_LANE_OPEN;
+    if (rc == WKIM_OK && e->attempt)
+        l->attempt = e->attempt;
     return rc;
 }
 
@@ -290,6 +309,12 @@ bool im_lane_takes(const struct im_lane *l, const struct im_event *e)
         return text || !l->text;
     /* The node that took the event has removed an empty text, unless it withdraws the answer. */
     return text && im_event_kind_withdraws(im_event_kind_of(e->type));
+}
+
+bool im_lane_is_extended(const struct im_lane *l, const struct im_event *e)
+{
+    return e->bits & IM_EVENT_TEXT_WHOLE &&
+           (!l || !l->snapshot.n || (l->text && lane_is_extended_by(l, e->delta)));
 }
 
 bool im_lane_would_lose(const struct im_lane *l, const struct im_event *e)
@@ -318,7 +343,7 @@ void im_lane_note_row(struct im_lane *l)
 {
     l->chunk_first = l->chunk_next;
     l->seen_saved = l->saves_seen ? l->seen.n : 0;
-    l->unsaved = l->unsaved_whole = l->needs_row = false;
+    l->unsaved = l->unsaved_whole = l->needs_row = l->ahead = false;
 }
 
 static int lane_end(struct im_lane *l, const struct im_event *e, enum im_event_kind kind)
@@ -370,6 +395,10 @@ int im_lane_store(struct im_lane *l, const struct im_event *e, enum im_event_kin
         rc = lane_set(&l->from_uid, e->from_uid);
     if (rc == WKIM_OK && !keeps)
         rc = lane_set(&l->kept, kind == IM_EVENT_CUSTOM ? e->payload : whole);
+    if (rc == WKIM_OK && kind == IM_EVENT_FINISH)
+        rc = lane_set(&l->routing, e->routing_json);
+    if (e->attempt)
+        l->attempt = e->attempt;
     l->message_id = e->message_id;
     l->occurred_ms = e->occurred_ms ? e->occurred_ms : e->now_ms;
     l->seq = seq;
@@ -415,15 +444,44 @@ static uint16_t lane_cut_half(struct wk_cursor *c, uint8_t bits)
     return wk_cursor_u16(&tail);
 }
 
+/* Takes the format from the start of c, and the attempt from its end. */
+static uint8_t lane_cut_format(struct wk_cursor *c, uint64_t *attempt)
+{
+    const uint8_t format = wk_cursor_u8(c);
+
+    *attempt = 0;
+    if (!(format & FORMAT_WITH_ATTEMPT) || wk_cursor_left(c) < sizeof(*attempt))
+        return format;
+    c->end -= sizeof(*attempt);
+    struct wk_cursor tail = wk_cursor(wk_slice(c->end, sizeof(*attempt)));
+    *attempt = wk_cursor_u64(&tail);
+    return format & (uint8_t)~FORMAT_WITH_ATTEMPT;
+}
+
+static void lane_put_format(struct wk_buf *out, const struct im_lane *l, int format)
+{
+    wk_buf_u8(out, (uint8_t)(format | (l->attempt ? FORMAT_WITH_ATTEMPT : 0)));
+}
+
+static void lane_put_end(struct wk_buf *out, const struct im_lane *l)
+{
+    if (lane_half_bit(l))
+        wk_buf_u16(out, l->first_half);
+    if (l->attempt)
+        wk_buf_u64(out, l->attempt);
+}
+
 void im_lane_row_encode(struct wk_buf *out, const struct im_lane *l)
 {
     const bool seen = l->saves_seen && l->seen.n;
     const bool intact = l->saves_intact && !l->rewritten && !im_lane_terminal(l);
 
-    wk_buf_u8(out, seen ? ROW_FORMAT_SEEN : ROW_FORMAT);
+    lane_put_format(
+        out, l, (seen ? ROW_FORMAT_SEEN : ROW_FORMAT) | (l->routing.n ? FORMAT_WITH_ROUTING : 0));
     wk_buf_u8(out, l->status);
     wk_buf_u8(out, (uint8_t)((l->text ? 1 : 0) | (l->has_snapshot ? 2 : 0) |
                              (l->edited ? BIT_EDITED : 0) | (intact ? BIT_INTACT : 0) |
+                             (l->has_gap ? BIT_GAP : 0) |
                              (l->seals && l->saves_seal ? BIT_SEALS : 0) | lane_half_bit(l) |
                              (seen && l->reuses_ids ? BIT_REUSES_IDS : 0)));
     wk_buf_u8(out, l->end_reason);
@@ -440,8 +498,9 @@ void im_lane_row_encode(struct wk_buf *out, const struct im_lane *l)
     wk_buf_str(out, wk_buf_slice(&l->kept));
     if (seen)
         wk_buf_str(out, wk_buf_slice(&l->seen));
-    if (lane_half_bit(l))
-        wk_buf_u16(out, l->first_half);
+    if (l->routing.n)
+        wk_buf_str(out, wk_buf_slice(&l->routing));
+    lane_put_end(out, l);
 }
 
 static int lane_row_read(struct im_lane *l, wkim_slice in, bool keeps_texts)
@@ -449,7 +508,8 @@ static int lane_row_read(struct im_lane *l, wkim_slice in, bool keeps_texts)
     struct wk_buf *const texts[] = { &l->event_id, &l->type,     &l->visibility, &l->error,
                                      &l->from_uid, &l->snapshot, &l->kept,       &l->seen };
     struct wk_cursor c = wk_cursor(in);
-    uint8_t format = wk_cursor_u8(&c);
+    const uint8_t first = lane_cut_format(&c, &l->attempt);
+    const uint8_t format = first & (uint8_t)~FORMAT_WITH_ROUTING;
     size_t n_texts = sizeof(texts) / sizeof(texts[0]) - (format == 1) - (format <= ROW_FORMAT);
 
     if (format == 0 || format > ROW_FORMAT_SEEN)
@@ -470,7 +530,11 @@ static int lane_row_read(struct im_lane *l, wkim_slice in, bool keeps_texts)
         if (keeps_texts && lane_set(texts[i], text) != WKIM_OK)
             return WKIM_ENOMEM;
     }
+    const wkim_slice routing = first & FORMAT_WITH_ROUTING ? wk_cursor_str(&c) : WK_LIT("");
+    if (keeps_texts && lane_set(&l->routing, routing) != WKIM_OK)
+        return WKIM_ENOMEM;
     l->edited = bits & BIT_EDITED;
+    l->has_gap = bits & BIT_GAP;
     l->rewritten = l->has_snapshot && !(bits & BIT_INTACT);
     l->seals = l->saves_seal = bits & BIT_SEALS;
     l->reuses_ids = bits & BIT_REUSES_IDS;
@@ -500,23 +564,24 @@ void im_lane_chunk_encode(struct wk_buf *out, const struct im_lane *l)
     size_t from = l->unsaved_whole ? 0 : l->unsaved_from;
     const bool seen = l->saves_seen && l->seen_saved < l->seen.n;
 
-    wk_buf_u8(out, seen ? CHUNK_FORMAT_SEEN : CHUNK_FORMAT);
+    lane_put_format(out, l, seen ? CHUNK_FORMAT_SEEN : CHUNK_FORMAT);
     wk_buf_u8(out, (uint8_t)((l->text ? 1 : 0) | (l->unsaved_whole ? 2 : 0) |
                              (l->edited ? BIT_EDITED : 0) | lane_half_bit(l) |
+                             (l->has_gap ? BIT_GAP : 0) | (l->ahead ? CHUNK_BIT_AHEAD : 0) |
                              (seen && l->reuses_ids ? BIT_REUSES_IDS : 0)));
     wk_buf_str(out, wk_buf_slice(&l->visibility));
     wk_buf_str(out, wk_buf_slice(&l->from_uid));
     if (seen)
         wk_buf_str(out, wk_slice(l->seen.p + l->seen_saved, l->seen.n - l->seen_saved));
     wk_buf_bytes(out, l->snapshot.p ? l->snapshot.p + from : NULL, l->snapshot.n - from);
-    if (lane_half_bit(l))
-        wk_buf_u16(out, l->first_half);
+    lane_put_end(out, l);
 }
 
 int im_lane_chunk_apply(struct im_lane *l, uint64_t number, wkim_slice in)
 {
     struct wk_cursor c = wk_cursor(in);
-    const uint8_t format = wk_cursor_u8(&c);
+    uint64_t attempt;
+    const uint8_t format = lane_cut_format(&c, &attempt);
 
     if (format != CHUNK_FORMAT && format != CHUNK_FORMAT_SEEN)
         return WKIM_ECORRUPT;
@@ -548,6 +613,9 @@ int im_lane_chunk_apply(struct im_lane *l, uint64_t number, wkim_slice in)
     l->status = IM_LANE_OPEN;
     l->first_half = first_half;
     l->saves_half = first_half != 0;
+    l->ahead = bits & CHUNK_BIT_AHEAD;
+    l->has_gap = bits & BIT_GAP;
+    l->attempt = attempt;
     l->chunk_next = number + 1;
     int rc = lane_set(&l->visibility, visibility);
     if (rc == WKIM_OK && from.n)
@@ -559,6 +627,10 @@ void im_lane_strip_ids(struct wk_buf *row, bool chunk)
 {
     const size_t bits_at = chunk ? 1 : 2;
 
+    if (row->n > sizeof(uint64_t) && row->p[0] & FORMAT_WITH_ATTEMPT) {
+        row->p[0] &= (uint8_t)~FORMAT_WITH_ATTEMPT;
+        row->n -= sizeof(uint64_t);
+    }
     if (row->n > bits_at)
         row->p[bits_at] &= (uint8_t)~BIT_INTACT;
     if (row->n > bits_at + sizeof(uint16_t) && row->p[bits_at] & BIT_HALF) {

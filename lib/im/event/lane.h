@@ -56,7 +56,14 @@ struct im_event {
     uint16_t second_half, first_half; /* of UTF-16 pairs, before and after the text: half.c */
     bool allows_longer;               /* wkim_event.allow_longer */
     bool must_withdraw;               /* it is refused if it comes too late to withdraw the text */
+    bool shows_addition; /* As a snapshot that only adds text, readers get it as a delta. */
+    /* These two need feature level 10. */
+    wkim_slice routing; /* Whom a stream.finish wakes (proto/routing.h). */
+    uint64_t attempt;   /* A writer is shut out by one with a higher number.  0 never is. */
     /* The slot sets these, and they are not encoded. */
+    wkim_slice routing_json, woken; /* wake.c */
+    bool is_addition;  /* readers get only the text from text_offset on */
+    bool has_gap;      /* its lane may lack text (gap.c) */
     bool opens;        /* as a snapshot, it opens its lane */
     bool unnumbered;   /* as a snapshot, it takes no msg_event_seq */
     bool untold;       /* it is stored, but not pushed */
@@ -86,6 +93,7 @@ struct im_lane {
     struct wk_buf snapshot;   /* text, or JSON */
     struct wk_buf kept;       /* what the last stored event says beyond that: the payload of an
                                * unknown type, or a whole snapshot with further members */
+    struct wk_buf routing;    /* of a stream.finish, as JSON (wake.c); from feature level 10 */
     struct wk_buf seen;       /* repeat.c */
     size_t seen_saved;        /* bytes of it that have a row */
     bool saves_seen;          /* rows may have it: from feature level 5 */
@@ -106,6 +114,8 @@ struct im_lane {
     uint64_t chunk_first, chunk_next; /* rows of deltas since the stored snapshot */
     size_t unsaved_from;      /* bytes of the text from here on have no row yet */
     bool unsaved, unsaved_whole;
+    bool ahead, has_gap;      /* gap.c; from feature level 10 */
+    uint64_t attempt;         /* of its latest writer that has given one; likewise */
     bool settled;             /* closed with its message: no row of its own says so */
 };
 void im_lane_fini(struct im_lane *l);
@@ -131,6 +141,9 @@ bool im_lane_takes(const struct im_lane *l, const struct im_event *e);
 /* Whether a writer's whole text neither replaces what the lane has nor brings back what was erased.
  * The lane may have ended. */
 bool im_lane_keeps_text(const struct im_lane *l, wkim_slice text);
+
+/* Whether a text snapshot keeps all that readers have of the lane, which may be NULL. */
+bool im_lane_is_extended(const struct im_lane *l, const struct im_event *e);
 
 /* Whether a stream.snapshot has no content at all, and would only erase the lane's text. */
 bool im_lane_would_lose(const struct im_lane *l, const struct im_event *e);

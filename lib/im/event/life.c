@@ -7,10 +7,11 @@
  * the removal of the row by which timeout.c finds open streams. */
 #include "im/event/internal.h"
 #include "im/channel/revision.h"
+#include "im/deliver/deliver.h"
 #include "im/queue_rows.h"
 #include "im/stream_requests.h"
 
-enum { TOLD_WEBHOOK = 1, TOLD_PUSH = 2 }; /* the stage of an IM_STREAM_END after apply */
+enum { TOLD_WEBHOOK = 1, TOLD_PUSH = 2, TOLD_WOKEN = 4 }; /* an IM_STREAM_END's stage after apply */
 
 enum im_life im_life_of(const struct im_stream *st)
 {
@@ -50,12 +51,26 @@ bool im_life_goes_on(const struct im_stream *st)
 
 /* ---- the command that ends it ---------------------------------------------------------------- */
 
+/* The back-end is told no text of a private lane, and nothing of a private end. */
+static void life_put_woken(struct wk_buf *out, const struct im *im, const struct im_stream *st,
+                           const struct im_event *e)
+{
+    const struct im_queued_woken woken = {
+        .uids = e->woken, .payload = e->private_key.n ? e->routing_json : e->payload
+    };
+
+    if (e->woken.n && !im_lane_private(im_stream_lane(st, e->key)) &&
+        im_pending_wanted(im, IM_PENDING_OFFLINE))
+        im_queued_woken_encode(out, &woken);
+}
+
 uint16_t im_life_begin_put(struct wk_buf *out, struct im_slot *is, struct im_stream *st,
                            const struct im_event *e, enum im_life before)
 {
     const struct im *im = is->im;
     const bool answered = st->streamed && before == IM_LIFE_OPEN && im_life_of(st) != before;
-    const struct im_stream_end end = {
+    struct wk_buf woken = WK_BUF_INIT;
+    struct im_stream_end end = {
         .key = { e->channel_type, e->stored_id },
         .message_id = (uint64_t)st->message_id,
         .seq = st->message_seq,
@@ -64,12 +79,18 @@ uint16_t im_life_begin_put(struct wk_buf *out, struct im_slot *is, struct im_str
         .goes_on = im_life_goes_on(st),
     };
 
-    if (!st->message_seq || (end.goes_on && !answered) ||
-        !(im->opt.event_quiet_ms || end.webhook || im_pending_wanted(im, IM_PENDING_PUSH)))
+    if (!st->message_seq || (end.goes_on && !answered))
+        return IM_EVENT_PUT;
+    life_put_woken(&woken, im, st, e);
+    if (!(im->opt.event_quiet_ms || end.webhook || im_pending_wanted(im, IM_PENDING_PUSH) ||
+          woken.n || woken.oom))
         return IM_EVENT_PUT;
     if (!end.goes_on)
         st->row_ms = 0;
+    end.woken = wk_buf_slice(&woken);
     im_stream_end_encode(out, &end);
+    out->oom |= woken.oom;
+    wk_buf_fini(&woken);
     return IM_STREAM_END;
 }
 
@@ -156,6 +177,50 @@ static int life_queue(struct im_slot *is, struct wk_txn *txn, const struct im_co
     return rc;
 }
 
+static int life_queue_woken(struct im_slot *is, struct wk_txn *txn, const struct im_command *cmd,
+                            const struct im_stream_end *end)
+{
+    const struct im_queued_message m = { .type = end->key.type,
+                                         .id = end->key.id,
+                                         .seq = end->seq };
+    const struct im_queued_receivers receivers = { .bits = IM_QUEUED_WOKEN, .uids = end->woken };
+    struct wk_buf row = WK_BUF_INIT;
+
+    im_queued_message_encode(&row, &m);
+    im_queued_receivers_encode(&row, &receivers);
+    const int rc = row.oom ? WKIM_ENOMEM : WKIM_OK;
+    if (rc == WKIM_OK)
+        im_pending_put(is, txn, IM_PENDING_OFFLINE, cmd->id, wk_buf_slice(&row));
+    if (cmd->call)
+        cmd->call->stage |= TOLD_WOKEN;
+    wk_buf_fini(&row);
+    return rc;
+}
+
+/* Finds who of the woken is away, from the row as a later leader would read it. */
+static void life_tell_woken(struct im_slot *is, struct im_offline_row row)
+{
+    const struct im_options *o = &is->im->opt;
+    const uint32_t slot = wk_slot_id(is->slot);
+    struct wk_buf found = WK_BUF_INIT;
+    uint64_t members;
+    bool more;
+
+    row.ticket = o->on_offline_row ? o->on_offline_row(o->user, slot, row.cls, row.id) : 0;
+    if (!row.ticket)
+        return;
+    int rc = im_pending_read(is->im, IM_PENDING_OFFLINE, row.cls, slot, row.id, 1, SIZE_MAX, &found,
+                             &more);
+    struct wk_cursor c = wk_cursor(wk_buf_slice(&found));
+    const bool is_there = wk_cursor_u64(&c) == row.id;
+    const wkim_slice send = wk_cursor_str(&c);
+    if (rc == WKIM_OK && is_there && send.n)
+        rc = im_offline_again(is->im, slot, &row, send, &members);
+    if (rc != WKIM_OK || !is_there || !send.n)
+        im_offline_none(is, &row, rc != WKIM_OK);
+    wk_buf_fini(&found);
+}
+
 int im_stream_end_apply(struct im_slot *is, struct wk_txn *txn, const struct im_command *cmd)
 {
     struct wk_buf bytes = WK_BUF_INIT;
@@ -171,6 +236,8 @@ int im_stream_end_apply(struct im_slot *is, struct wk_txn *txn, const struct im_
         rc = im_event_put_apply(is, txn, &put);
     if (rc == WKIM_OK && end.answered)
         rc = life_queue(is, txn, cmd, &end, row.push);
+    if (rc == WKIM_OK && end.woken.n)
+        rc = life_queue_woken(is, txn, cmd, &end);
     if (rc == WKIM_OK && row.written_ms) {
         row.push &= !end.answered;
         row.written_ms = end.goes_on ? row.written_ms : 0;
@@ -195,6 +262,8 @@ bool im_stream_end_applied(struct im_slot *is, const struct im_command *cmd)
                                      .channel_type = end.key.type,
                                      .channel_id = end.key.id,
                                      .message_seq = end.seq };
+    if (cmd->call->stage & TOLD_WOKEN)
+        life_tell_woken(is, (struct im_offline_row){ .cls = cls, .id = cmd->id });
     if (cmd->call->stage & TOLD_WEBHOOK)
         im_pending_tell(is, IM_PENDING_STREAM, cls);
     if (cmd->call->stage & TOLD_PUSH && o->on_push_row) {

@@ -2,21 +2,27 @@
  * those that are no delta, the answer, and the push to the readers.  A stored event changes the
  * stream in memory first, and nobody is told of it before it is in the log. */
 #include "im/event/internal.h"
+#include "base/json_write.h"
 #include "im/message/tell.h"
 #include "im/parent.h"
+#include "proto/routing.h"
 
 #define LANES_MAX 1000 /* of one message */
 
 static void put_push_to(struct im_slot *is, struct im_stream *st, const struct im_event *e,
                         const struct im_lane *l, wkim_slice only)
 {
-    const struct im_subject about = { .key = { e->channel_type, e->stored_id },
-                                      .seq = st->message_seq,
-                                      .first_members = &st->first_members };
+    struct im_subject about = { .key = { e->channel_type, e->stored_id },
+                                .seq = st->message_seq,
+                                .first_members = &st->first_members,
+                                .streamer = wk_buf_slice(&st->from_uid) };
     const bool shows_own_time = e->occurred_ms && !is->im->opt.event_quotes_id;
     const uint64_t ms = shows_own_time ? e->occurred_ms : e->now_ms;
-    struct wk_buf data = WK_BUF_INIT;
+    struct wk_buf data = WK_BUF_INIT, routing = WK_BUF_INIT;
 
+    if (e->routing_json.n)
+        (void)wk_routing_read_text(&routing, im_wake_routing_json(st));
+    about.routing = wk_buf_slice(&routing);
     im_view_push(&data, e, l->seq, l->status, st, is->im->opt.event_quotes_id);
     if (!data.oom)
         im_tell_readers(is, &about, only,
@@ -25,6 +31,7 @@ static void put_push_to(struct im_slot *is, struct im_stream *st, const struct i
                                             .type = e->given_type.n ? e->given_type : e->type,
                                             .data = wk_buf_slice(&data) });
     wk_buf_fini(&data);
+    wk_buf_fini(&routing);
 }
 
 /* only: a uid, or empty for all readers. */
@@ -81,12 +88,6 @@ enum wk_call_result im_event_answer(struct wk_call *c, const struct im_event *e,
     im_view_answer(&c->out, e, seq, status);
     c->code = c->out.oom ? WKIM_ENOMEM : WKIM_OK;
     return WK_CALL_DONE;
-}
-
-int im_event_name_cause(struct wk_call *c, int code, const char *cause)
-{
-    wk_buf_lit(&c->out, cause);
-    return code;
 }
 
 enum wk_call_result im_event_result(struct wk_call *c, int rc)
@@ -241,6 +242,24 @@ static void put_free(struct im_put *p)
     wk_free(p);
 }
 
+/* Moderation needs the whole text each time, but readers have all of it except the end. */
+static void put_tell_addition(struct im_put *p, const struct im_lane *shown)
+{
+    struct wk_buf payload = WK_BUF_INIT;
+    struct im_event e = p->e;
+
+    wk_buf_lit(&payload, "{\"kind\":\"text\",\"delta\":");
+    wk_json_quote(&payload, wk_slice(e.delta.p + e.text_offset, e.delta.n - e.text_offset),
+                  WK_JSON_PLAIN);
+    wk_buf_u8(&payload, '}');
+    e.payload = wk_buf_slice(&payload);
+    e.type = e.given_type = WK_LIT("stream.delta");
+    e.bits |= IM_EVENT_OFFSET;
+    if (!payload.oom)
+        im_event_tell(p->is, p->st, &e, shown);
+    wk_buf_fini(&payload);
+}
+
 static void put_done(struct wk_call *c)
 {
     struct im_put *p = WK_CONTAINER(c, struct im_put, call);
@@ -256,7 +275,9 @@ static void put_done(struct wk_call *c)
             rc = WKIM_ENOTFOUND;
         } else if (rc == WKIM_OK) {
             struct im_lane shown = { .seq = p->seq, .status = p->status };
-            if (!p->told)
+            if (p->e.is_addition)
+                put_tell_addition(p, &shown);
+            else if (!p->told)
                 im_event_tell(p->is, st, &p->e, &shown);
         } else {
             put_failed(p->is->events, st, p->e.key);

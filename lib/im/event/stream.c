@@ -38,6 +38,7 @@ void im_stream_free(struct im_stream *st)
     }
     wk_free(st->lanes);
     wk_buf_fini(&st->from_uid);
+    wk_buf_fini(&st->routing);
     im_members_unref(st->first_members);
     wk_free(st);
 }

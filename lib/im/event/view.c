@@ -37,6 +37,8 @@ void im_view_answer(struct wk_buf *out, const struct im_event *e, uint64_t seq, 
     view_number(out, ",\"msg_event_seq\":", seq);
     view_member(out, ",\"stream_status\":", wk_str(im_lane_status_name(status)));
     view_state(out, ",\"stream_state\":", e->state);
+    if (e->has_gap)
+        wk_buf_lit(out, ",\"text_lost\":true");
     view_member(out, ",\"channel_id\":", e->channel_id);
     view_number(out, ",\"channel_type\":", e->channel_type);
     view_member(out, ",\"from_uid\":", e->from_uid);
@@ -100,6 +102,12 @@ void im_view_push(struct wk_buf *out, const struct im_event *e, uint64_t seq, ui
         view_number(out, ",\"text_offset\":", e->text_offset);
     if (e->channel_type == WKIM_CHANNEL_LIVE && im_event_kind_of(e->type) == IM_EVENT_FINISH)
         view_checksums(out, st);
+    if (e->routing_json.n) {
+        const wkim_slice routing = im_wake_routing_json(st);
+
+        wk_buf_lit(out, ",\"agent_routing\":");
+        wk_buf_bytes(out, routing.p, routing.n);
+    }
     if (e->visibility.n)
         view_member(out, ",\"visibility\":", e->visibility);
     if (e->payload.n) {
@@ -206,6 +214,7 @@ void im_view_message(struct wk_buf *out, const struct im_stream *st, wkim_slice 
     view_nonzero(out, ",\"last_msg_event_seq\":", seq);
     view_nonzero(out, ",\"event_count\":", count);
     view_nonzero(out, ",\"open_event_count\":", open);
+    im_wake_view(out, st);
     if (count)
         wk_buf_lit(out, ",\"events\":");
     bool first = true;

@@ -11,6 +11,10 @@ IM_REQUEST(im_group_made, IM_GROUP_MADE_FIELDS)
 enum wk_call_result im_group_handle(struct im_slot *is, struct wk_call *c);
 /* heir.c: IM_LIST_CHANGE */
 enum wk_call_result im_group_list_handle(struct im_slot *is, struct wk_call *c);
+/* agents.c */
+enum wk_call_result im_agents_change_handle(struct im_slot *is, struct wk_call *c);
+int im_agents_change_apply(struct im_slot *is, struct wk_txn *txn, const struct im_command *cmd);
+enum wk_call_result im_agents_page_handle(struct im_slot *is, struct wk_call *c);
 /* apply.c */
 int im_group_apply(struct im_slot *is, struct wk_txn *txn, const struct im_command *cmd);
 int im_group_forget_apply(struct im_slot *is, struct wk_txn *txn, const struct im_command *cmd);

@@ -5,6 +5,7 @@
 #include "im/channel/sleepers.h"
 #include "im/channel/revision.h"
 #include "im/channel/roles.h"
+#include "im/channel/waking.h"
 #include "im/event/event.h"
 #include "im/outbox.h"
 #include "im/profile.h"
@@ -68,6 +69,10 @@ static int purge_lists(const struct purge *p)
     ch->row.n_subscribers = ch->row.n_allow = ch->row.n_deny = 0;
     ch->row.open = false;
     ch->row.slow_mode_s = 0;
+    ch->row.agent_group = false;
+    ch->row.max_agent_turns = ch->row.max_hop_depth = ch->row.agent_turns = 0;
+    ch->row.policy_changes = ch->row.loop_reported_ms = 0;
+    im_attributes_forget(ch);
     ch->source_serial = 0;
     purge_roles(p);
     IM_CHANGED(p->is, p->txn, .kind = IM_CHANGE_MEMBERS_CLEARED, .channel = p->key);

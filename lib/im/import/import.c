@@ -1,6 +1,7 @@
 /* Rows that come from elsewhere: messages keep their numbers, ids and times, positions stay. */
 #include "im/import/import.h"
 #include <wkim/channel.h>
+#include "im/agent_requests.h"
 #include "im/changes.h"
 #include "im/channel/bounds.h"
 #include "im/channel/channel.h"
@@ -15,6 +16,7 @@
 #include "im/channel/sleepers.h"
 #include "im/channel/summary.h"
 #include "im/channel/thread_channels.h"
+#include "im/channel/waking.h"
 #include "im/command/command.h"
 #include "im/conversation/conversation.h"
 #include "im/conversation/state.h"
@@ -141,6 +143,22 @@ static int import_log(struct import *i)
     return WKIM_OK;
 }
 
+/* Reads what im_agent_policy_import has written behind the send bans. */
+static void import_policy(struct import *i, struct wk_row_channel *row)
+{
+    struct im_agent_policy policy;
+
+    (void)wk_cursor_bytes(&i->row, sizeof(uint8_t) + sizeof(uint32_t));
+    if (im_agent_policy_next(&policy, &i->row) && policy.max_agent_turns <= IM_TURNS_MAX &&
+        policy.max_hop_depth <= IM_TURNS_MAX) {
+        row->agent_group = true;
+        row->max_agent_turns = policy.max_agent_turns;
+        row->max_hop_depth = policy.max_hop_depth;
+        row->policy_changes = policy.changes;
+    }
+    row->large &= !row->agent_group;
+}
+
 static int import_channel(struct import *i)
 {
     struct im_channel *ch;
@@ -159,6 +177,8 @@ static int import_channel(struct import *i)
         ch->row.open = wk_cursor_left(&i->row) && wk_cursor_u8(&i->row);
         ch->row.slow_mode_s = wk_cursor_left(&i->row) ? wk_cursor_u32(&i->row) : 0;
     }
+    if (ch->type == WKIM_CHANNEL_AGENT_GROUP)
+        import_policy(i, &ch->row);
     ch->row.exists |= i->what == IM_IMPORT_CHANNEL;
     ch->row.created_ms = created_ms;
     ch->row.updated_ms = updated_ms;
@@ -179,6 +199,11 @@ static int import_member(struct import *i)
     row.join_seq = wk_cursor_u64(&i->row);
     const bool has_id = i->what == IM_IMPORT_MEMBER_ID;
     row.id = has_id ? wk_cursor_u64(&i->row) : wk_hash64(uid.p, uid.n, list) >> 1;
+    struct im_agent_attributes given = { 0 };
+    if (list == WK_LIST_SUBSCRIBER && im_agent_attributes_next(&given, &i->row)) {
+        row.attributes = given.attributes & WK_MEMBER_ATTRIBUTES;
+        row.attribute_changes = given.changes;
+    }
     if (rc != WKIM_OK || i->row.bad || list < WK_LIST_SUBSCRIBER ||
         list > (has_id ? WK_LIST_SOURCE : WK_LIST_DENY) || !wk_uid_fits(uid))
         return rc != WKIM_OK ? rc : WKIM_EPROTO;
@@ -187,6 +212,8 @@ static int import_member(struct import *i)
         rc = im_members_add(&ch->lists[list], wk_slot_cluster(i->is->slot), uid);
     if (rc < 0)
         return rc;
+    if (list == WK_LIST_SUBSCRIBER && im_attributes_note(i->is, ch, uid, row.attributes) < 0)
+        return WKIM_ENOMEM;
     const struct wk_channel_key key = im_channel_key(ch);
     wk_member_put(i->txn, wk_slot_id(i->is->slot), &key, list, uid, &row);
     im_readers_forget(ch); /* a row that is replaced may get an earlier position */

@@ -8,8 +8,10 @@ enum im_import {
     IM_IMPORT_MESSAGE = 1,  /* record, with its number */
     IM_IMPORT_LOG = 2,      /* key, last number given out, first one that readers see; behind the
                              * messages */
-    IM_IMPORT_CHANNEL = 3,  /* key, flags (WKIM_CHANNEL_...), created_ms, updated_ms */
-    IM_IMPORT_MEMBER = 4,   /* key, u8 list, str uid, created_ms, updated_ms, join_seq */
+    IM_IMPORT_CHANNEL = 3,  /* key, flags (WKIM_CHANNEL_...), created_ms, updated_ms; from level
+                             * 10, perhaps what im_agent_policy_import writes */
+    IM_IMPORT_MEMBER = 4,   /* key, u8 list, str uid, created_ms, updated_ms, join_seq; from
+                             * level 10, im_agent_attributes may end it */
     IM_IMPORT_DEVICE = 5,   /* str uid, u8 flag, u8 level, str token, created_ms, updated_ms;
                              * from feature level 2, expires_ms may follow */
     IM_IMPORT_CONVERSATION = 6, /* str uid, key, u8 kind, u8 bits, read_seq, deleted_seq, join_seq,

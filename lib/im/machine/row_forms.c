@@ -282,6 +282,7 @@ static void form_pending(struct wk_cursor *c, enum im_pending what)
         break;
     case IM_PENDING_ONLINESTATUS:
     case IM_PENDING_SESSION:
+    case IM_PENDING_LOOP:
     case IM_PENDING_GROUP: FORM_ONE(im_queued_text, c); break;
     case IM_PENDING_REPORT: c->bad = wk_record_decode(&record, wk_cursor_rest(c)) != WKIM_OK; break;
     case IM_PENDING_UNREAD: FORM_ONE(im_reminder, c); break;

@@ -18,6 +18,7 @@
 #include "im/message/gate.h"
 #include "im/message/internal.h"
 #include "im/message/tombstone.h"
+#include "im/message/turns.h"
 #include "im/outbox.h"
 #include "im/remind_requests.h"
 #include "im/repeat.h"
@@ -26,6 +27,8 @@
 
 #define IM_SEND_ANSWERED 0x80 /* stage of a call whose message is not stored (again) */
 #define IM_SEND_ROOTLESS 0x81 /* likewise, because its thread has ended */
+#define IM_SEND_LOOPS 0x82 /* likewise, because the loop guard refuses it */
+#define IM_SEND_LOOPS_REPORTED 0x83 /* and has put a row for the webhook */
 #define REMIND_RENEWAL_MESSAGES 128
 /* The search for a repeat ends behind so many bytes of other messages with its client_msg_no.  What
  * is not found is stored, so a long message is read in vain a few times at most. */
@@ -525,9 +528,7 @@ enum wk_call_result im_send_admit(struct im_slot *is, struct wk_call *c,
     const bool waits = why == IM_PERMITTED && known && !typing &&
                        message_waits(is, ch, &channel, &r, known, quota, &why);
     const bool pays = quota->shed_first && !waits;
-    if (why == IM_PERMITTED && pays)
-        why = im_permit_msgno(is, ch, &r);
-    if (why == IM_PERMITTED && pays)
+    if (why == IM_PERMITTED && pays && (why = im_permit_msgno(is, ch, &r)) == IM_PERMITTED)
         why = im_budget_pay(is, quota, ch, told, &r);
     if (quota->read_share) {
         im_budget_pay_list(is, quota, ch);
@@ -536,9 +537,10 @@ enum wk_call_result im_send_admit(struct im_slot *is, struct wk_call *c,
     }
     if (waits)
         return IM_SEND_WAITS;
-    const bool live = ch->row.open && !(h.bits & IM_SEND_LIST);
-    if (why == IM_PERMITTED && live && !typing)
+    if (why == IM_PERMITTED && ch->row.open && !(h.bits & IM_SEND_LIST) && !typing)
         why = message_pay_live(is, ch, &r, h.bits & IM_SEND_API);
+    if (why == IM_PERMITTED && ch->row.agent_group && !channel.command)
+        why = im_turn_mark(is, ch, c, &h, &r, &channel);
     message_count_api(is, &h, &r);
     if (why != IM_PERMITTED || message_answer_across_skip(is, c, &r)) {
         im_channel_trim(is);
@@ -660,6 +662,23 @@ static int message_leave_out_reply(struct wk_call *c, int rc, int64_t message_id
     return rc == WKIM_ENOTFOUND ? WKIM_OK : rc;
 }
 
+/* Passes the loop guard.  `bytes` are the copy of the record `given` that will be stored.  It
+ * returns 1 if the message is refused. */
+static int message_take_turn(struct im_turn turn, const struct im_command *cmd, wkim_slice given,
+                             uint8_t *bytes)
+{
+    const wkim_slice routing = turn.message->routing;
+
+    turn.command_id = cmd->id;
+    turn.routing = routing.n ? bytes + (routing.p - given.p) : NULL;
+    const int result = im_turn_take(&turn);
+    if (result > IM_TURN_TAKEN && cmd->call) {
+        cmd->call->number[0] = (uint64_t)turn.message->message_id;
+        cmd->call->stage = result == IM_TURN_REPORTED ? IM_SEND_LOOPS_REPORTED : IM_SEND_LOOPS;
+    }
+    return result > IM_TURN_TAKEN ? 1 : result;
+}
+
 int im_send_apply(struct im_slot *is, struct wk_txn *txn, const struct im_command *cmd)
 {
     struct wk_call *c = cmd->call;
@@ -700,7 +719,13 @@ int im_send_apply(struct im_slot *is, struct wk_txn *txn, const struct im_comman
     struct wk_blob *send = c ? wk_blob_ref(c->in) : wk_blob_copy(cmd->in.p, cmd->in.n);
     const size_t at = (size_t)(h.record.p - (c ? c->in->p : cmd->in.p));
     const enum im_origin origin = h.bits & IM_SEND_API ? IM_FROM_BACKEND : IM_FROM_USER;
-    rc = send ? message_store(is, txn, ch, &r, send->p + at, h.record.n, origin) : WKIM_ENOMEM;
+    rc = send ? WKIM_OK : WKIM_ENOMEM;
+    if (rc == WKIM_OK && im_turn_counts(ch, &r))
+        rc = message_take_turn(
+            (struct im_turn){ .is = is, .txn = txn, .chat = ch, .id = &channel, .message = &r },
+            cmd, h.record, send->p + at);
+    if (rc == WKIM_OK)
+        rc = message_store(is, txn, ch, &r, send->p + at, h.record.n, origin);
     if (rc == WKIM_OK && (h.bits & (IM_SEND_NOTIFY | IM_SEND_OFFLINE) || h.push))
         rc = im_pending_message(is, txn, cmd->id, &h, &key, r.message_seq);
     if (rc == WKIM_OK) {
@@ -717,7 +742,7 @@ int im_send_apply(struct im_slot *is, struct wk_txn *txn, const struct im_comman
     if (rc == WKIM_OK)
         im_kept_add(is, cmd->id, send);
     wk_blob_unref(send);
-    return rc;
+    return rc < 0 ? rc : WKIM_OK;
 }
 
 static void message_tell_rows(struct im_slot *is, const struct im_send_head *h,
@@ -745,9 +770,13 @@ bool im_send_applied(struct im_slot *is, const struct im_command *cmd)
     wkim_channel_id channel;
     struct im_channel *ch;
 
-    if (c->stage == IM_SEND_ROOTLESS)
-        (void)message_refuse(c, IM_REFUSED_THREAD_ROOT, (int64_t)c->number[0]);
-    if (c->stage == IM_SEND_ANSWERED || c->stage == IM_SEND_ROOTLESS) {
+    if (c->stage >= IM_SEND_ANSWERED) {
+        if (c->stage == IM_SEND_LOOPS_REPORTED)
+            im_pending_tell(is, IM_PENDING_LOOP, WK_CLASS_USER);
+        if (c->stage == IM_SEND_ROOTLESS)
+            (void)message_refuse(c, IM_REFUSED_THREAD_ROOT, (int64_t)c->number[0]);
+        else if (c->stage != IM_SEND_ANSWERED)
+            (void)message_refuse(c, IM_REFUSED_AGENT_LOOP, (int64_t)c->number[0]);
         im_pace_cancel(is, c);
         return true;
     }

@@ -5,6 +5,7 @@
 #include "im/channel/channel.h"
 #include "im/channel/msgno.h"
 #include "im/channel/mutes.h"
+#include "im/channel/waking.h"
 #include "im/message/check.h"
 #include "im/skipped.h"
 
@@ -271,6 +272,20 @@ static enum im_refusal permission_check_roles(const struct im_actor *a, enum wki
     return why;
 }
 
+static enum im_refusal permission_check_attributes(const struct im_actor *a)
+{
+    struct wk_row_member member = { 0 };
+    int rc = WKIM_OK;
+
+    if (a->ch && a->ch->lists[WK_LIST_SUBSCRIBER])
+        member.attributes = im_attributes_of(a->ch, a->uid);
+    else
+        rc = permission_member_row(a, WK_LIST_SUBSCRIBER, &member);
+    if (rc != WKIM_OK && rc != WKIM_ENOTFOUND)
+        return IM_REFUSED_LIST_UNREADABLE;
+    return member.attributes & WK_MEMBER_READ_ONLY ? IM_REFUSED_READ_ONLY : IM_PERMITTED;
+}
+
 enum im_refusal im_may(const struct im_actor *a, enum wkim_action action)
 {
     enum im_refusal why = action == IM_ACTION_REPORT
@@ -291,6 +306,8 @@ enum im_refusal im_may(const struct im_actor *a, enum wkim_action action)
         return why == IM_PERMITTED ? permission_check_roles(a, action) : why;
     }
     why = permission_to_send(a);
+    if (why == IM_PERMITTED && a->row->agent_group && !a->trusted)
+        why = permission_check_attributes(a);
     return why == IM_PERMITTED && (action == IM_ACTION_PIN || (a->row->has_roles && !a->trusted))
                ? permission_check_roles(a, action)
                : why;

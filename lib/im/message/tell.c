@@ -9,6 +9,7 @@
 #include "im/channel/channel.h"
 #include "im/channel/readers.h"
 #include "im/channel/thread_channels.h"
+#include "im/channel/waking.h"
 #include "im/message/internal.h"
 
 struct telling {
@@ -100,7 +101,15 @@ static int tell_find_members(struct telling *t)
     t->narrowed = rc == WKIM_OK && t->members->n < q.members->n;
     if (t->narrowed)
         im_channel_weigh(t->reader.is, t->reader.ch);
-    return rc;
+    if (rc != WKIM_OK || !t->reader.row->agent_group || !t->about->streamer.n || t->id.command)
+        return rc;
+    const struct im_waking waking = { .sender = t->about->streamer,
+                                      .routing = wk_routing_of(t->about->routing),
+                                      .in_thread = t->about->key.type != t->reader.ch->type,
+                                      .is_event = true };
+    struct im_members *subscribers;
+    rc = im_channel_list(t->reader.is, t->reader.ch, WK_LIST_SUBSCRIBER, &subscribers);
+    return rc == WKIM_OK ? im_waking_select(t->reader.is, t->reader.ch, &waking, &t->members) : rc;
 }
 
 /* An event reaches the users whom the channel's id names unless it lists its recipients.  So this

@@ -10,6 +10,9 @@ struct im_subject {
     /* Without seq, the members at its first event stand in for join positions.  The caller keeps
      * this counted list, which starts as NULL. */
     struct im_members **first_members;
+    /* An event of a stream has the message's sender here, and reaches only those members of an
+     * agent group whom a message with this routing would.  Any other event reaches all. */
+    wkim_slice streamer, routing;
 };
 
 /* only: a uid, or empty for all readers.  Returns whether members were left out. */

@@ -72,7 +72,9 @@ static void channel_encode_head(const struct question *q, struct wk_buf *out)
     }
     if (q->audience && head.seq != IM_SEQ_UNNUMBERED && head.outlet == q->outlet) {
         head.key = q->request.key;
-        head.listed = im_audience_is_listed(q->audience, &q->channel);
+        /* Agents have no conversation, and msg.offline is how a stopped one gets started. */
+        const bool names_agents = q->outlet == IM_OUTLET_OFFLINE && q->channel.agent_group;
+        head.listed = !names_agents && im_audience_is_listed(q->audience, &q->channel);
     }
     head.senders = wk_buf_slice(&senders);
     im_remind_readers_encode(out, &head);

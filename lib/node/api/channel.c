@@ -57,7 +57,8 @@ int wkim_channel_set(wkim_node *n, wkim_slice channel_id, uint8_t channel_type, 
 static void channel_fill_set(struct wk_api_call *a, struct wkim_reply *r)
 {
     if (a->call.code == WKIM_EINVAL)
-        (void)snprintf(r->text, sizeof(r->text), "an open room cannot have history: joined");
+        (void)snprintf(r->text, sizeof(r->text),
+                       "an open room cannot have history: joined, nor an agent group be large");
 }
 
 int wk_channel_change_flags(wkim_node *n, wkim_slice channel_id, uint8_t channel_type,

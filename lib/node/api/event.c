@@ -1,13 +1,16 @@
 #include "node/api/target.h"
 #include "node/reply.h"
 #include <wkim/event.h>
+#include "base/level.h"
 #include "base/limits.h"
 #include <stdio.h>
 #include "im/event/lane.h"
 #include "im/event/requests.h"
 #include "node/node.h"
 #include "node/service/user_event.h"
+#include "node/peers/level.h"
 #include "proto/event_payload.h"
+#include "proto/routing.h"
 
 struct text {
     const char *name;
@@ -109,8 +112,10 @@ static int event_read_payload(struct wk_event_payload *p, wkim_event *e, enum im
 
 static void event_encode(struct wk_buf *in, const wkim_node *n, const wkim_event *e,
                          wkim_slice type, const struct wk_event_payload *p, wkim_slice stored_id,
-                         wkim_slice actor, int64_t text_offset)
+                         struct wk_event_options options)
 {
+    const wkim_slice actor = options.actor;
+    const int64_t text_offset = options.text_offset;
     const bool must_withdraw = event_has_empty_final_text(p, im_event_kind_of(type));
     wkim_slice key = event_trimmed(e->event_key);
     const struct im_event ev = { .bits = (uint8_t)((p->text ? IM_EVENT_TEXT : 0) |
@@ -119,6 +124,8 @@ static void event_encode(struct wk_buf *in, const wkim_node *n, const wkim_event
                                                    (p->text_snapshot ? IM_EVENT_TEXT_WHOLE : 0) |
                                                    (p->snapshot_text ? IM_EVENT_SNAPSHOT_TEXT : 0)),
                                  .actor = actor,
+                                 .routing = options.routing,
+                                 .attempt = options.attempt,
                                  .text_offset = (uint64_t)text_offset,
                                  .end_reason = p->end_reason,
                                  .channel_type = e->channel_type,
@@ -165,7 +172,7 @@ static bool event_put_peer(struct wk_buf *in, uint16_t op, uint8_t type, wkim_sl
 static void event_fill_put(struct wk_api_call *a, struct wkim_reply *r)
 {
     wk_event_fill_cause(a, r);
-    if (r->code == WKIM_ECONFLICT)
+    if (r->code == WKIM_ECONFLICT && !r->refusal)
         snprintf(r->text, sizeof(r->text),
                  "another message with this client_msg_no has events");
 }
@@ -190,13 +197,25 @@ static int event_check_offset(const wkim_event *e, const struct wk_event_payload
 static void event_fill_checked(struct wk_api_call *a, struct wkim_reply *r)
 {
     event_fill_put(a, r);
-    if (r->code == WKIM_ECONFLICT)
+    if (r->code == WKIM_ECONFLICT && !r->refusal)
         snprintf(r->text, sizeof(r->text), "the lane has another text than the event expects");
 }
 
-int wk_event_put_as(wkim_node *n, const wkim_event *e, wkim_slice actor, int64_t text_offset,
+static int event_check_options(const wkim_node *n, const wkim_event *e, enum im_event_kind kind,
+                               const struct wk_event_options *options)
+{
+    if (!options->routing.n)
+        return options->attempt ? wk_api_require_level(n, WK_LEVEL_10, "attempt") : WKIM_OK;
+    if (kind != IM_EVENT_FINISH || !wk_routing_fits_channel(e->channel_type, e->channel_id, 0))
+        return wk_refuse(WKIM_EINVAL,
+                         "wake_uids and wake_all are only for stream.finish in an agent group");
+    return wk_api_require_level(n, WK_LEVEL_10, "wake_uids or wake_all");
+}
+
+int wk_event_put_as(wkim_node *n, const wkim_event *e, struct wk_event_options options,
                     wkim_queue *q, uint64_t tag)
 {
+    const wkim_slice actor = options.actor;
     struct wk_buf in = WK_BUF_INIT, sid = WK_BUF_INIT;
     struct wk_event_payload p;
     struct wk_arena arena;
@@ -211,10 +230,12 @@ int wk_event_put_as(wkim_node *n, const wkim_event *e, wkim_slice actor, int64_t
     rc = event_lower(&arena, &type) == WKIM_OK
              ? event_read_payload(&p, &mended, im_event_kind_of(type), &arena)
              : wk_refuse(WKIM_ENOMEM, "out of memory");
-    if (rc == WKIM_OK && text_offset >= 0)
+    if (rc == WKIM_OK)
+        rc = event_check_options(n, e, im_event_kind_of(type), &options);
+    if (rc == WKIM_OK && options.text_offset >= 0)
         rc = event_check_offset(e, &p, im_event_kind_of(type));
     else if (rc == WKIM_OK && e->append_only && event_has_whole_text(&p, im_event_kind_of(type)))
-        text_offset = 0;
+        options.text_offset = 0;
     if (rc != WKIM_OK) {
         wk_arena_fini(&arena);
         return rc;
@@ -230,7 +251,7 @@ int wk_event_put_as(wkim_node *n, const wkim_event *e, wkim_slice actor, int64_t
         rc = wk_api_check_uid("channel_id", e->channel_id);
     }
     if (rc == WKIM_OK)
-        event_encode(&in, n, &mended, type, &p, wk_buf_slice(&sid), actor, text_offset);
+        event_encode(&in, n, &mended, type, &p, wk_buf_slice(&sid), options);
     wk_buf_fini(&sid);
     wk_arena_fini(&arena);
     if (rc == WKIM_OK && actor.n)
@@ -240,8 +261,8 @@ int wk_event_put_as(wkim_node *n, const wkim_event *e, wkim_slice actor, int64_t
         return rc;
     }
     return wk_api_send(n, peer ? IM_EVENT_PEER : IM_EVENT, slot, &in, WK_REPLY_JSON,
-                       text_offset >= 0 ? event_fill_checked : event_fill_put, wk_slice(NULL, 0), q,
-                       tag);
+                       options.text_offset >= 0 ? event_fill_checked : event_fill_put,
+                       wk_slice(NULL, 0), q, tag);
 }
 
 static int event_sync_enforced(wkim_node *n, const wkim_event_range *r,

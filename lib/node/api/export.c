@@ -19,6 +19,7 @@
 #include "im/update/update.h"
 #include "im/user_rows.h"
 #include "node/data.h"
+#include "proto/routing.h"
 #include "store/browse.h"
 #include "store/sent.h"
 
@@ -93,6 +94,7 @@ static bool export_has_expired(const struct exporting *e, const struct wk_record
 static int export_message(void *arg, uint64_t seq, wkim_slice record)
 {
     struct exporting *e = arg;
+    struct wk_buf routing = WK_BUF_INIT;
     struct wk_record r;
 
     if (wk_record_decode(&r, record) != WKIM_OK)
@@ -104,6 +106,8 @@ static int export_message(void *arg, uint64_t seq, wkim_slice record)
     /* The record stays for the rows that name its number, and the importing node deletes it. */
     if (export_has_expired(e, &r))
         r.payload = r.file_ids = WK_LIT("");
+    if (wk_routing_is_shown(r.routing))
+        wk_routing_json(&routing, r.routing, false);
     const struct wk_item item = {
         .kind = WK_ITEM_MESSAGE, .channel_type = r.channel_type, .channel_id = r.channel_id,
         .seq = seq, .message_id = r.message_id, .from_uid = r.from_uid, .flags = r.flags,
@@ -111,11 +115,14 @@ static int export_message(void *arg, uint64_t seq, wkim_slice record)
         .client_seq = r.client_seq, .client_msg_no = r.client_msg_no, .topic = r.topic,
         .stream_no = r.stream_no, .payload = r.payload, .version = r.version,
         .updated_ms = r.updated_ms, .revoker = r.revoker, .original_digest = r.original_digest,
-        .file_ids = r.file_ids
+        .file_ids = r.file_ids, .routing = wk_buf_slice(&routing)
     };
-    const int rc = e->log_due ? export_put(e, &e->log) : WKIM_OK;
+    int rc = e->log_due ? export_put(e, &e->log) : WKIM_OK;
     e->log_due = false;
-    return rc == WKIM_OK ? export_put(e, &item) : rc;
+    if (rc == WKIM_OK)
+        rc = routing.oom ? WKIM_ENOMEM : export_put(e, &item);
+    wk_buf_fini(&routing);
+    return rc;
 }
 
 /* Only if the channel has messages that readers see, or with `empty` only if it has none. */
@@ -171,7 +178,9 @@ static int export_channel(void *arg, const struct wk_browse_row *k)
         .allow_stranger = r.allow_stranger, .implicit = !r.exists, .created_ms = r.created_ms,
         .updated_ms = r.updated_ms, .conversations = r.conversations,
         .send_ban_direct = r.send_ban_direct, .send_bans_lifted = r.send_bans_lifted,
-        .open = r.open, .slow_mode = r.slow_mode_s,
+        .open = r.open, .slow_mode = r.slow_mode_s, .agent_group = r.agent_group,
+        .max_agent_turns = r.max_agent_turns, .max_hop_depth = r.max_hop_depth,
+        .policy_version = r.policy_changes ? r.policy_changes + 1 : 0,
         .members_version = r.members_version, .subscribers = r.n_subscribers,
         .keep_set = r.keep.set, .keep_age_s = r.keep.age_s, .keep_messages = r.keep.messages,
         .keep_bytes = r.keep.bytes, .history_all = r.history == WK_HISTORY_ALL,
@@ -195,6 +204,10 @@ static int export_member(void *arg, const struct wk_browse_row *k)
 
     item.list = k->list;
     item.member_id = k->u.member.id;
+    item.agent = k->u.member.attributes & WK_MEMBER_AGENT;
+    item.targeted = k->u.member.attributes & WK_MEMBER_TARGETED;
+    item.read_only = k->u.member.attributes & WK_MEMBER_READ_ONLY;
+    item.attr_version = k->u.member.attribute_changes ? k->u.member.attribute_changes + 1 : 0;
     item.join_seq = k->u.member.join_seq;
     item.created_ms = k->u.member.created_ms;
     item.updated_ms = k->u.member.updated_ms;

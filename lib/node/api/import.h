@@ -152,4 +152,10 @@ wkim_slice import_file_named(const struct wk_item *item, wkim_slice text);
  * which must be empty. */
 wkim_slice import_move_files(struct wk_buf *out, const struct wk_item *item, wkim_slice text,
                              uint64_t seq);
+
+/* import_agents.c */
+bool import_has_attributes(const struct wk_item *item);
+const char *import_judge_agents(const struct wk_item *item); /* Returns NULL, or what is wrong. */
+/* Fails below their feature level: without these parts, nothing would end the agents' loops. */
+int import_require_agents(const struct importing *i, const struct wk_item *item);
 #endif

@@ -4,6 +4,7 @@
 #include <jansson.h>
 #include "crypto/crypto.h"
 #include "im/event/lane.h"
+#include "proto/routing.h"
 
 static uint64_t event_number(const json_t *doc, const char *name)
 {
@@ -20,8 +21,21 @@ static uint8_t event_status(wkim_slice name)
     return s;
 }
 
+/* WuKongIM 3 has whom a stream's end has woken in the payload of that end. */
+static void event_keep_woken(struct im_lane *l, const json_t *payload)
+{
+    struct wk_buf bytes = WK_BUF_INIT;
+
+    (void)wk_routing_read(&bytes, payload);
+    const struct wk_routing routing = wk_routing_of(wk_buf_slice(&bytes));
+    if (wk_routing_wakes(&routing))
+        wk_routing_json(&l->routing, wk_buf_slice(&bytes), false);
+    l->routing.oom |= bytes.oom;
+    wk_buf_fini(&bytes);
+}
+
 /* {"kind":"text","text":...} is kept as its text, all else as it is. */
-static int event_snapshot(struct im_lane *l, wkim_slice base64)
+static int event_snapshot(struct im_lane *l, wkim_slice base64, bool is_finish)
 {
     json_error_t why;
 
@@ -41,8 +55,10 @@ static int event_snapshot(struct im_lane *l, wkim_slice base64)
         wk_buf_clear(&l->snapshot); /* the text lies in the document */
         wk_buf_bytes(&l->snapshot, text.p, text.n);
     }
+    if (is_finish)
+        event_keep_woken(l, doc);
     json_decref(doc);
-    return l->snapshot.oom ? WKIM_ENOMEM : WKIM_OK;
+    return l->snapshot.oom || l->routing.oom ? WKIM_ENOMEM : WKIM_OK;
 }
 
 static void event_put(struct wk_buf *out, wkim_slice s)
@@ -67,8 +83,10 @@ int import_event_encode(struct wk_buf *out, const struct wk_item *item)
                          .end_reason = (uint8_t)event_number(doc, "end_reason"),
                          .seq = event_number(doc, "last_msg_event_seq"),
                          .occurred_ms = event_number(doc, "last_occurred_at") };
+    const bool is_finish =
+        im_event_kind_of(wk_json_member(doc, "last_event_type")) == IM_EVENT_FINISH;
     int rc = wk_json_member(doc, "client_msg_no").n && wk_json_member(doc, "event_key").n
-                 ? event_snapshot(&l, wk_json_member(doc, "snapshot_payload"))
+                 ? event_snapshot(&l, wk_json_member(doc, "snapshot_payload"), is_finish)
                  : WKIM_EPROTO;
 
     event_put(&l.event_id, wk_json_member(doc, "last_event_id"));

@@ -15,6 +15,8 @@
 #include "im/state_requests.h"
 #include "im/update/update.h"
 #include "im/row_forms.h"
+#include "im/agent_requests.h"
+#include "proto/routing.h"
 #include "proto/thread_id.h"
 #include "node/api/bundle_devices.h"
 
@@ -86,6 +88,9 @@ const char *import_judge(const struct wk_item *item)
     wkim_channel_id_read(&id, item->channel_type, item->channel_id);
     if (!wk_channel_id_fits(&id))
         return "the id of the channel is too long";
+    const char *problem = import_judge_agents(item);
+    if (problem)
+        return problem;
     if (item->uid.n > WK_UID_BYTES_MAX || item->from_uid.n > WK_UID_BYTES_MAX)
         return "the uid is too long";
     if (item->uid.n == 0 && wk_item_has_uid(item->kind))
@@ -189,7 +194,15 @@ static int import_channel(struct importing *i, const struct wk_item *item)
                             (item->history_joined ? WKIM_CHANNEL_FLAG_HISTORY_JOINED : 0u) |
                             (item->allow_stranger ? WKIM_CHANNEL_FLAG_ALLOW_STRANGER : 0u));
     import_times(i, item);
-    if (item->send_ban_direct || item->send_bans_lifted || live) {
+    if (item->agent_group) {
+        const struct im_agent_policy policy = {
+            .max_agent_turns = item->max_agent_turns,
+            .max_hop_depth = item->max_hop_depth,
+            .changes = item->policy_version - !!item->policy_version,
+        };
+
+        im_agent_policy_import(&i->row, item->send_ban_direct, item->send_bans_lifted, policy);
+    } else if (item->send_ban_direct || item->send_bans_lifted || live) {
         wk_buf_u8(&i->row, item->send_ban_direct);
         wk_buf_u64(&i->row, item->send_bans_lifted);
         wk_buf_u8(&i->row, item->open);
@@ -205,10 +218,18 @@ static int import_member(struct importing *i, const struct wk_item *item)
     wk_buf_str(&i->row, item->uid);
     import_times(i, item);
     wk_buf_u64(&i->row, item->join_seq);
-    if (!item->member_id && item->list != WK_LIST_SOURCE)
-        return import_put(i, item, IM_IMPORT_MEMBER);
-    wk_buf_u64(&i->row, item->member_id);
-    return import_put(i, item, IM_IMPORT_MEMBER_ID);
+    const bool has_id = item->member_id || item->list == WK_LIST_SOURCE;
+    if (has_id)
+        wk_buf_u64(&i->row, item->member_id);
+    const struct im_agent_attributes attributes = {
+        .attributes = (uint8_t)((item->agent ? WK_MEMBER_AGENT : 0) |
+                                (item->targeted ? WK_MEMBER_TARGETED : 0) |
+                                (item->read_only ? WK_MEMBER_READ_ONLY : 0)),
+        .changes = item->attr_version - !!item->attr_version,
+    };
+    if (import_has_attributes(item))
+        im_agent_attributes_encode(&i->row, &attributes);
+    return import_put(i, item, has_id ? IM_IMPORT_MEMBER_ID : IM_IMPORT_MEMBER);
 }
 
 static int import_group(struct importing *i, const struct wk_item *item)
@@ -306,7 +327,13 @@ static int import_message(struct importing *i, const struct wk_item *item)
             r.from_uid = WK_LIT(WKIM_SYSTEM_UID);
         r.payload = wk_slice(NULL, 0);
     }
+    struct wk_buf routing = WK_BUF_INIT;
+    if (item->routing.n)
+        (void)wk_routing_read_text(&routing, item->routing); /* import_judge has checked it. */
+    r.routing = wk_buf_slice(&routing);
     wk_record_encode(&i->row, &r);
+    i->row.oom |= routing.oom;
+    wk_buf_fini(&routing);
     const int rc = import_put(i, item, IM_IMPORT_MESSAGE);
     return rc == WKIM_OK && item->version ? import_update(i, item) : rc;
 }
@@ -727,6 +754,8 @@ int import_item(struct importing *i, const struct wk_item *item)
     int rc = item->kind == WK_ITEM_MESSAGE ? WKIM_OK : import_end_log(i);
 
     import_count(&i->counts, item->kind);
+    if (rc == WKIM_OK && !why)
+        rc = import_require_agents(i, item);
     if (!why && (kinds[item->kind].of_history || i->only_adds) && import_is_forked(i, item))
         why = "conflict: its channel has another history here";
     if (!why)

@@ -81,7 +81,8 @@ static int message_check_given(const wkim_send *s)
         wkim_slice text;
     } texts[] = { { "channel_id", s->channel_id },       { "from_uid", s->from_uid },
                   { "client_msg_no", s->client_msg_no }, { "topic", s->topic },
-                  { "device_id", s->device_id },         { "payload", s->payload } };
+                  { "device_id", s->device_id },         { "payload", s->payload },
+                  { "routing", s->routing } };
     int rc = WKIM_OK;
 
     for (size_t i = 0; rc == WKIM_OK && i < sizeof(texts) / sizeof(texts[0]); i++)

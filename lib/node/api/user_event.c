@@ -15,7 +15,9 @@ void wk_event_fill_cause(const struct wk_api_call *a, struct wkim_reply *r)
 {
     const wkim_slice cause = wk_buf_slice(&a->call.out);
 
-    if ((r->code == WKIM_ETOOBIG || r->code == WKIM_EINVAL) && cause.n)
+    if (r->code == WKIM_ECONFLICT && cause.n)
+        r->refusal = "superseded";
+    if ((r->code == WKIM_ETOOBIG || r->code == WKIM_EINVAL || r->code == WKIM_ECONFLICT) && cause.n)
         (void)snprintf(r->text, sizeof(r->text), "%.*s", (int)cause.n, (const char *)cause.p);
 }
 
@@ -58,6 +60,16 @@ static int user_event_put(struct wk_api_call *a)
     if (im_event_kind_of(e.type) == IM_EVENT_DELTA) { /* pieces could split a word */
         a->refusal = "moderation checks whole texts: post stream.snapshot";
         return WKIM_ECONFLICT;
+    }
+    if (im_event_kind_of(e.type) == IM_EVENT_SNAPSHOT && !(e.bits & IM_EVENT_OFFSET)) {
+        struct wk_buf request = WK_BUF_INIT;
+
+        e.shows_addition = true;
+        im_event_encode(&request, &e);
+        wk_blob_unref(a->call.in);
+        a->call.in = wk_blob_take(&request);
+        if (!a->call.in)
+            return WKIM_ENOMEM;
     }
     wk_api_send_staged(a);
     return WKIM_OK;

@@ -1,5 +1,6 @@
 /* SENDs of a connection: checks, the call into the slots, SENDACK, credit. */
 #include "node/conn/conn.h"
+#include "base/level.h"
 #include "base/limits.h"
 #include "im/charge.h"
 #include "im/client.h"
@@ -7,6 +8,7 @@
 #include "im/repeat.h"
 #include "node/peers/clock.h"
 #include "node/send/send_rules.h"
+#include "proto/routing.h"
 
 /* Of SENDs that are not yet answered.  Later ones wait behind them: when the clients of a shard
  * have so many under way, each is read only while it has few. */
@@ -38,6 +40,7 @@ struct send_op {
     struct send_op *next;
     uint32_t client_seq;       /* while it is offered: what the offer does not hold */
     struct wk_blob *stream_no; /* the same; NULL: empty */
+    struct wk_blob *routing;   /* the same */
 };
 
 static void send_op_free(struct wk_node_shard *ns, struct send_op *op)
@@ -325,13 +328,22 @@ static struct wk_record send_as_written(const struct wk_conn *c, const struct wk
                                .payload = plain };
 }
 
+static enum im_refusal send_check_routing(const struct wk_conn *c, const struct wk_send *s,
+                                          uint8_t flags)
+{
+    if (!wk_routing_fits_channel(s->channel_type, s->channel_id, flags))
+        return IM_REFUSED_ROUTING_MISPLACED;
+    return wkim_node_level(c->node) >= WK_LEVEL_10 ? IM_PERMITTED : IM_REFUSED_ROUTING_LEVEL;
+}
+
 /* *banned: only the sender's send_ban is against it.  It passes here, and counts towards the
  * connection's rate, because it must be looked up (im/repeat.h).  That of a visitor would also take
  * from its receiver's share, so it is refused at once. */
 static enum im_refusal send_check_rules(struct wk_conn *c, const struct wk_send *s, uint8_t flags,
                                         wkim_slice plain, bool *banned)
 {
-    const enum im_refusal gate = send_check_sender(c);
+    const enum im_refusal misrouted = s->routing.n ? send_check_routing(c, s, flags) : IM_PERMITTED;
+    const enum im_refusal gate = misrouted == IM_PERMITTED ? send_check_sender(c) : misrouted;
     const struct wk_record r = send_as_written(c, s, flags, plain);
 
     *banned = gate == IM_REFUSED_SENDER_SEND_BAN && !c->quota->shed_first &&
@@ -439,6 +451,7 @@ static enum im_refusal send_make_call(struct wk_conn *c, struct send_op *op,
                            .client_msg_no = s->client_msg_no,
                            .topic = s->topic,
                            .stream_no = s->stream_no,
+                           .routing = s->routing,
                            .payload = plain };
     r.flags |= wk_send_read_flag(flags, s->topic);
     if (!wk_node_recv_fits(c->node, &r, s->channel_id)) {
@@ -481,6 +494,7 @@ static void send_follow_verdict(struct wk_conn *c, struct wk_offer *o)
                                .expire = o->shown.expire_s,
                                .client_msg_no = o->shown.client_msg_no,
                                .stream_no = wk_blob_slice(op->stream_no),
+                               .routing = wk_blob_slice(op->routing),
                                .channel_id = o->shown.channel_id,
                                .topic = o->shown.topic };
     /* The stop does not wait for calls that begin after it has closed the connections. */
@@ -498,6 +512,7 @@ static void send_follow_verdict(struct wk_conn *c, struct wk_offer *o)
     if (!op->called)
         op->reason = send_tell_refused(c, &s, op->message_id, why, reason);
     wk_blob_unref(op->stream_no);
+    wk_blob_unref(op->routing);
     wk_offer_unref(o);
     if (!op->called)
         send_op_known(c, op);
@@ -534,19 +549,21 @@ static enum im_refusal send_offer(struct wk_conn *c, struct send_op *op, const s
     what.payload = plain;
     op->client_seq = s->client_seq;
     op->stream_no = s->stream_no.n ? wk_blob_copy(s->stream_no.p, s->stream_no.n) : NULL;
-    if (s->stream_no.n && !op->stream_no)
-        return IM_REFUSED_MEMORY;
+    op->routing = s->routing.n ? wk_blob_copy(s->routing.p, s->routing.n) : NULL;
+    const bool oom = (s->stream_no.n && !op->stream_no) || (s->routing.n && !op->routing);
     const struct wk_record r = send_as_written(c, s, flags, plain);
     const struct wk_sender sender = { .stages = wk_send_stages(c->node, &r),
                                       .device_level = c->im.level };
-    const enum im_refusal why = wk_lane_offer(&o, &c->offers, wk_conn_per(c), &what, sender);
+    const enum im_refusal why =
+        oom ? IM_REFUSED_MEMORY : wk_lane_offer(&o, &c->offers, wk_conn_per(c), &what, sender);
     if (why != IM_PERMITTED) {
         wk_blob_unref(op->stream_no);
+        wk_blob_unref(op->routing);
         return why;
     }
     o->done = send_on_verdict;
     o->user = op;
-    send_op_put(c, op, ack, o->bytes + s->stream_no.n);
+    send_op_put(c, op, ack, o->bytes + s->stream_no.n + s->routing.n);
     return IM_PERMITTED;
 }
 

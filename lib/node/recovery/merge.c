@@ -16,6 +16,7 @@
 #include "cluster/aside.h"
 #include "cluster/review.h"
 #include "cluster/verify.h"
+#include "im/agent_requests.h"
 #include "im/channel/bounds.h"
 #include "im/channel/channel.h"
 #include "im/channel/heal.h"
@@ -388,6 +389,10 @@ static int merge_member(struct put_back *p, const struct wk_browse_row *row)
     wk_buf_u64(&fields, member->updated_ms);
     wk_buf_u64(&fields, member->join_seq);
     wk_buf_u64(&fields, member->id);
+    if (member->attributes || member->attribute_changes)
+        im_agent_attributes_encode(
+            &fields, &(struct im_agent_attributes){ .attributes = member->attributes,
+                                                    .changes = member->attribute_changes });
     return merge_put_if_unchanged(p, &row->channel, p->list_updated_ms, IM_IMPORT_MEMBER_ID,
                                   &fields);
 }
@@ -403,6 +408,12 @@ static int merge_channel(struct put_back *p, const struct wk_browse_row *row)
     wk_buf_u64(&fields, im_channel_flags(&row->u.channel));
     wk_buf_u64(&fields, row->u.channel.created_ms);
     wk_buf_u64(&fields, 0);
+    const struct wk_row_channel *c = &row->u.channel;
+    if (c->agent_group)
+        im_agent_policy_import(&fields, c->send_ban_direct, c->send_bans_lifted,
+                               (struct im_agent_policy){ .max_agent_turns = c->max_agent_turns,
+                                                         .max_hop_depth = c->max_hop_depth,
+                                                         .changes = c->policy_changes });
     return merge_put_if_unchanged(p, &row->channel, 0, IM_IMPORT_CHANNEL, &fields);
 }
 

@@ -3,14 +3,17 @@
 #include <stdio.h>
 #include "base/hash.h"
 #include "base/hex.h"
+#include "base/level.h"
 #include "base/limits.h"
 #include "base/map.h"
 #include "config/compat.h"
 #include "crypto/crypto.h"
 #include "node/peers/clock.h"
 #include "node/node.h"
+#include "node/peers/level.h"
 #include "node/send/send_rules.h"
 #include "node/service/threads.h"
+#include "proto/routing.h"
 #include "proto/thread_id.h"
 
 static int message_make_msg_no(const struct wkim_node *n, char out[34])
@@ -239,11 +242,23 @@ static bool message_is_notice(const struct wkim_node *n, wkim_slice from, bool e
     return !enforced && !n->set.backend_sends_read && !wk_slice_eq(from, WK_LIT(WKIM_SYSTEM_UID));
 }
 
+static int message_put_routing(const struct wkim_node *n, const wkim_send *s, struct wk_buf *out)
+{
+    if (s->n_subscribers || !wk_routing_fits_channel(s->channel_type, s->channel_id, s->flags))
+        return wk_refuse(WKIM_EINVAL, "agent_routing is only for the messages of an agent group, "
+                                      "and not for commands");
+    const char *problem = wk_routing_read_text(out, s->routing);
+
+    if (problem)
+        return wk_refuse(WKIM_EINVAL, "agent_routing: %s", problem);
+    return out->oom ? WKIM_ENOMEM : wk_api_require_level(n, WK_LEVEL_10, "agent_routing");
+}
+
 int wk_message_call(struct wk_api_call **out, struct wkim_node *n, wkim_send s, wkim_queue *q,
                     uint64_t tag)
 {
     struct wk_buf in = WK_BUF_INIT, sid = WK_BUF_INIT, uids = WK_BUF_INIT, text = WK_BUF_INIT;
-    struct wk_buf files = WK_BUF_INIT;
+    struct wk_buf files = WK_BUF_INIT, routing = WK_BUF_INIT;
     char no[34];
 
     int rc = message_check_send(&s, n);
@@ -261,6 +276,8 @@ int wk_message_call(struct wk_api_call **out, struct wkim_node *n, wkim_send s, 
     if (rc == WKIM_OK && s.n_file_ids)
         rc = wk_file_ids_put(&files, &(struct wk_channel_key){ type, wk_buf_slice(&sid) },
                              s.file_ids, s.n_file_ids);
+    if (rc == WKIM_OK && s.routing.n)
+        rc = message_put_routing(n, &s, &routing);
     if (message_is_news(n, from, s.flags))
         s.flags |= WKIM_FLAG_RED_DOT;
     if (message_is_notice(n, from, s.enforce))
@@ -277,6 +294,7 @@ int wk_message_call(struct wk_api_call **out, struct wkim_node *n, wkim_send s, 
                            .client_msg_no = s.client_msg_no,
                            .topic = s.topic,
                            .file_ids = wk_buf_slice(&files),
+                           .routing = wk_buf_slice(&routing),
                            .payload = s.payload };
     r.flags |= wk_send_read_flag(s.flags & (uint8_t)~WKIM_FLAG_DUP, s.topic);
     uint32_t slot = 0;
@@ -298,6 +316,7 @@ int wk_message_call(struct wk_api_call **out, struct wkim_node *n, wkim_send s, 
         rc = wk_api_prepare(out, n, IM_SEND, slot, &in, wk_buf_slice(&text), q, tag);
     }
     wk_buf_fini(&files);
+    wk_buf_fini(&routing);
     wk_buf_fini(&sid);
     wk_buf_fini(&uids);
     wk_buf_fini(&text);

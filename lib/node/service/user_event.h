@@ -3,10 +3,15 @@
 #define WK_NODE_SERVICE_USER_EVENT_H
 #include <wkim/event.h>
 
-/* wkim_event_put in the name of `actor`, unless that is empty.  With a text_offset that is not
- * negative, a delta gets WKIM_ECONFLICT unless the lane's text has so many bytes.  Without one,
- * append_only checks a whole text, and means nothing in any other event. */
-int wk_event_put_as(wkim_node *n, const wkim_event *e, wkim_slice actor, int64_t text_offset,
+struct wk_event_options {
+    wkim_slice actor; /* It is posted in this user's name, unless that is empty. */
+    /* Unless it is negative, a delta gets WKIM_ECONFLICT if the lane's text has another length.
+     * Without it, append_only checks a whole text, and means nothing in any other event. */
+    int64_t text_offset;
+    wkim_slice routing; /* Whom a stream.finish wakes (proto/routing.h).  It may be empty. */
+    uint64_t attempt;   /* An event with a higher one shuts this writer out.  0 never is. */
+};
+int wk_event_put_as(wkim_node *n, const wkim_event *e, struct wk_event_options options,
                     wkim_queue *q, uint64_t tag);
 /* Sends an encoded IM_EVENT that has an actor, once it has passed the user's checks. */
 int wk_user_event_send(wkim_node *n, wkim_slice request, wkim_queue *q, uint64_t tag);

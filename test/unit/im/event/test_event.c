@@ -33,6 +33,7 @@ static int teardown(void **state)
 }
 
 static char text[4096];
+static int offset = -1; /* the text_offset of the next delta, if it has one */
 
 static int take(struct cl_answer *a)
 {
@@ -46,7 +47,9 @@ static int take(struct cl_answer *a)
 static int event_on(const char *no, const char *id, const char *type, const char *lane,
                     const char *delta)
 {
-    const struct im_event e = { .bits = delta ? IM_EVENT_TEXT : 0,
+    const struct im_event e = { .bits = (delta ? IM_EVENT_TEXT : 0) |
+                                        (offset < 0 ? 0 : IM_EVENT_OFFSET),
+                                .text_offset = offset < 0 ? 0 : (uint64_t)offset,
                                 .channel_type = GROUP,
                                 .now_ms = 5,
                                 .stored_id = WK_LIT("g"),
@@ -59,6 +62,7 @@ static int event_on(const char *no, const char *id, const char *type, const char
                                 .payload = delta ? WK_LIT("{}") : wk_slice(NULL, 0) };
     struct wk_buf b = WK_BUF_INIT;
 
+    offset = -1;
     im_event_encode(&b, &e);
     struct cl_answer a = cl_do(&c, IM_EVENT, cl_slot(&c, "g"), &b);
     return take(&a);
@@ -135,6 +139,7 @@ static void a_delta_is_answered_and_pushed_before_it_is_stored(void **state)
 {
     (void)state;
     uint64_t before = cl_hash(&c);
+    offset = 0;
     assert_int_equal(event("e1", "stream.delta", "main", "Hello"), WKIM_OK);
     has("\"msg_event_seq\":0,\"stream_status\":\"open\"");
     has("\"from_uid\":\"ann\"");
@@ -160,6 +165,23 @@ static void flushed_deltas_survive_a_crash(void **state)
     has("\"text\":\"Hello\"");
 }
 
+static void only_the_first_delta_without_an_offset_waits_for_the_log(void **state)
+{
+    (void)state;
+    assert_int_equal(event("e1", "stream.delta", "main", "Do "), WKIM_OK);
+    const uint64_t marked = cl_hash(&c);
+    assert_int_equal(event("e2", "stream.delta", "main", "not "), WKIM_OK);
+    assert_int_equal(cl_hash(&c), marked);
+    cl_logout(&bob);
+    cl_restart(&c, true);
+    assert_int_equal(event("e3", "stream.delta", "main", "pay"), WKIM_OK);
+    has("\"text_lost\":true");
+    cl_advance(&c, 2000);
+    cl_restart(&c, true);
+    assert_int_equal(event("e4", "stream.close", "main", NULL), WKIM_OK);
+    has("\"stream_status\":\"error\"");
+}
+
 static void sixty_four_kilobytes_are_flushed_at_once(void **state)
 {
     static char big[40001];
@@ -167,7 +189,7 @@ static void sixty_four_kilobytes_are_flushed_at_once(void **state)
 
     memset(big, 'x', sizeof(big) - 1);
     uint64_t before = cl_hash(&c);
-    struct im_event e = { .bits = IM_EVENT_TEXT,
+    struct im_event e = { .bits = IM_EVENT_TEXT | IM_EVENT_OFFSET,
                           .channel_type = GROUP,
                           .stored_id = WK_LIT("g"),
                           .channel_id = WK_LIT("g"),
@@ -181,6 +203,7 @@ static void sixty_four_kilobytes_are_flushed_at_once(void **state)
         struct wk_buf b = WK_BUF_INIT;
         assert_int_equal(cl_hash(&c), before);
         e.event_id = wk_str(i ? "f" : "e");
+        e.text_offset = i ? e.delta.n : 0;
         im_event_encode(&b, &e);
         assert_int_equal(cl_do_code(&c, IM_EVENT, cl_slot(&c, "g"), &b), WKIM_OK);
         cl_settle(&c);
@@ -352,6 +375,7 @@ static void an_idle_stream_leaves_memory_and_goes_on_from_the_store(void **state
     for (int i = 0; i < 10; i++)
         cl_advance(&c, 10000);
     uint64_t rows = cl_hash(&c);
+    offset = 3;
     assert_int_equal(event("e2", "stream.delta", "main", "lo"), WKIM_OK);
     assert_int_equal(cl_hash(&c), rows);
     assert_int_equal(event("e3", "stream.close", "main", NULL), WKIM_OK);
@@ -488,6 +512,7 @@ int main(void)
     const struct CMUnitTest tests[] = {
         T(a_delta_is_answered_and_pushed_before_it_is_stored),
         T(flushed_deltas_survive_a_crash),
+        T(only_the_first_delta_without_an_offset_waits_for_the_log),
         T(sixty_four_kilobytes_are_flushed_at_once),
         T(an_ended_lane_stays_ended_also_after_a_restart),
         T(a_late_delta_is_refused_while_another_lane_is_open),

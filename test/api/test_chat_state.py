@@ -78,6 +78,16 @@ class State(srv.Running, unittest.TestCase):
         self.say(stage)
         self.assertEqual(self.bob.ok(PAGE, **stage, include_state=PARTS)["state"], {})
 
+    def test_may_send_follows_the_access_rule(self) -> None:
+        def may_send(chat: dict[str, Any]) -> Any:
+            return self.bob.ok(PAGE, **chat, include_state=["may_send"])["state"]["may_send"]
+
+        chats = [ROOM, {"channel_id": "eve", "channel_type": 1}]
+        self.assertEqual([may_send(chat) for chat in chats], [True, True])
+        client_api.Caller(self.node, "eve").ok("/user/block", uids=["bob"])
+        self.ann.ok("/channel/info", send_ban=1)
+        self.assertEqual([may_send(chat) for chat in chats], [False, False])
+
     def test_a_mark_answers_with_the_positions_after_it(self) -> None:
         self.assertEqual(self.bob.ok(READ, **ROOM, message_seq=1), {"status": 200})
         for seq, left in (2, {"read_seq": 2, "unread": 1, "mention_seq": 3}), (9, {"read_seq": 3, "unread": 0}):

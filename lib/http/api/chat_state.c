@@ -8,6 +8,7 @@
  * own work decides about access: if that is refused, no part is shown. */
 #include "http/api/chat_state.h"
 
+#include <wkim/access.h>
 #include <wkim/conversation.h>
 #include <wkim/update.h>
 
@@ -19,6 +20,7 @@ static const char *const names[] = {
     [WK_STATE_CONVERSATION] = "conversation",
     [WK_STATE_CURSOR] = "update_cursor",
     [WK_STATE_READS] = "reads",
+    [WK_STATE_MAY_SEND] = "may_send",
 };
 
 void wk_chat_state_choose(struct wk_chat_state *s, const struct wk_strs *words, size_t offered)
@@ -38,6 +40,9 @@ static int state_ask(struct wk_chat_state *s, size_t part)
     wkim_queue *queue = wk_req_queue(s->call.req);
     const uint64_t tag = WKIM_TAG(&s->call);
 
+    if (part == WK_STATE_MAY_SEND)
+        return wkim_access_check(node, s->chat.uid, s->chat.channel_id, s->chat.channel_type,
+                                 WKIM_ACTION_SEND, queue, tag);
     if (part == WK_STATE_READS)
         return wkim_receipts_get(node, s->chat.uid, s->chat.channel_id, s->chat.channel_type, queue,
                                  tag);
@@ -93,6 +98,8 @@ static void state_put_part(struct wk_chat_state *s, size_t part, const wkim_repl
     if (part == WK_STATE_CURSOR) {
         wk_jsonbuf_lit(b, "\"update_cursor\":");
         wk_jsonbuf_str(b, wkim_reply_updates(reply)->cursor);
+    } else if (part == WK_STATE_MAY_SEND) {
+        wk_jsonbuf_lit(b, wkim_reply_access(reply) ? "\"may_send\":true" : "\"may_send\":false");
     } else {
         wk_reply_json_reads(b, wkim_reply_updates(reply));
     }
@@ -120,8 +127,9 @@ static void state_next(struct wk_chat_state *s)
 static void state_on_part(struct wk_http_call *c, const wkim_reply *reply)
 {
     struct wk_chat_state *s = (struct wk_chat_state *)c;
+    const int code = wkim_reply_code(reply);
 
-    if (wkim_reply_code(reply) == WKIM_OK)
+    if (code == WKIM_OK || (code == WKIM_EDENIED && c->index == WK_STATE_MAY_SEND))
         state_put_part(s, c->index, reply);
     state_next(s);
 }

@@ -6,7 +6,13 @@
 #include "http/decode.h"
 
 /* The parts, in the order in which they are read. */
-enum wk_state_part { WK_STATE_CONVERSATION, WK_STATE_CURSOR, WK_STATE_READS, WK_STATE_PARTS };
+enum wk_state_part {
+    WK_STATE_CONVERSATION,
+    WK_STATE_CURSOR,
+    WK_STATE_READS,
+    WK_STATE_MAY_SEND,
+    WK_STATE_PARTS
+};
 
 /* A chat as its user names it.  The texts live as long as the request. */
 struct wk_chat {

@@ -72,9 +72,14 @@ export function isTemporary(reason: number): boolean {
   return reason === SYSTEM_ERROR || reason === RATE_LIMIT;
 }
 
-/** In a room, RATE_LIMIT is the slow mode or a full room. The user should hear of that, and a late message is of no use. */
+/** In a room, RATE_LIMIT is the slow mode or a full room. */
+export function isRoomsLimit(context: Context, packet: wk.SendPacket, reason: number): boolean {
+  return reason === RATE_LIMIT && context.isRoom(packet);
+}
+
+/** The user should hear of a room's limit, and a late message is of no use there. */
 export function isRetried(context: Context, packet: wk.SendPacket, reason: number): boolean {
-  return isTemporary(reason) && !(reason === RATE_LIMIT && context.isRoom(packet));
+  return isTemporary(reason) && !isRoomsLimit(context, packet, reason);
 }
 
 export function retryMs(tries: number): number {

@@ -5,6 +5,7 @@
 // provided that the payload is the same. So the tabs agree on a file's id before any of them sends its message.
 //
 // A message with a file keeps its place, so those behind it wait for the upload. A caption fails unless its files were stored.
+// The user sends files and their caption in one step, but a room's slow mode counts each. So there, each of them waits for its turn.
 import type * as wk from 'wukongimjssdk';
 import { ApiError } from './api.js';
 import { fromBase64 } from './bytes.js';
@@ -15,7 +16,7 @@ import { contentFor } from './forwarding.js';
 import type { Outbox } from './outbox/outbox.js';
 import { type Kept, type Outcome, type Row, type Unsent, firstIds, fromRow } from './outbox/rows.js';
 import { type Announced, type Outgoing, Queue, isAnnounced } from './outgoing.js';
-import { SUCCESS, answerMs, frameOrReason, isRetried, markStored, refusal, retryMs } from './packets.js';
+import { SUCCESS, answerMs, frameOrReason, isRetried, isRoomsLimit, markStored, refusal, retryMs } from './packets.js';
 import { Silence } from './silence.js';
 import { withRoot, withTopic } from './threads.js';
 import { QueuedUpload, forwardOf, uploadAnew } from './uploads.js';
@@ -24,6 +25,7 @@ const TRIES = 16; // about five minutes
 const UPLOAD_TRIES = 3; // They outlast the time in which a dead connection is noticed.
 const UPLOAD_FAILED = 0; // in place of a reason code
 const TURN_MS = 1000;
+const SLOW_MODE_CHECK_MS = 10_000; // An admin may shorten the period meanwhile.
 const FAILED_MAX = 1000;
 const [SDK_SEND_COUNT, SDK_SEND_FREQUENCY] = [5, 100]; // the defaults
 
@@ -461,9 +463,23 @@ export class Sending {
 
   private acknowledged(ack: wk.SendackPacket): void {
     const one = this.queue.get(ack.clientSeq);
-    if (!one?.inLane || !isRetried(this.context, one.packet, ack.reasonCode) || ++one.tries >= TRIES) return this.settle(ack);
+    if (!one?.inLane) return this.settle(ack);
+    const awaitsTurn = Boolean(one.upload || one.needs) && isRoomsLimit(this.context, one.packet, ack.reasonCode);
+    if (!(awaitsTurn || isRetried(this.context, one.packet, ack.reasonCode)) || ++one.tries >= TRIES) return this.settle(ack);
     this.manager.sendingQueues.set(ack.clientSeq, one.packet);
-    if (one.state !== 'queued') this.rest(one, retryMs(one.tries));
+    if (one.state === 'queued') return;
+    if (awaitsTurn) void this.awaitTurn(one);
+    else this.rest(one, retryMs(one.tries));
+  }
+
+  private async awaitTurn(one: Outgoing): Promise<void> {
+    const isResting = this.queue.move(one, 'resting');
+    const room = new this.context.sdk.Channel(one.packet.channelID, one.packet.channelType);
+    const info = await this.context.post<{ slow_mode_left_ms?: number }>('/group/info', room).catch(() => undefined);
+    const leftMs = info?.slow_mode_left_ms ?? 0;
+    if (!isResting()) return;
+    if (leftMs > SLOW_MODE_CHECK_MS) one.timer = setTimeout(() => this.awaitTurn(one), SLOW_MODE_CHECK_MS);
+    else this.rest(one, leftMs || retryMs(one.tries));
   }
 
   /** The conversation has the time at which its last message was written, which may be long before it was stored. */

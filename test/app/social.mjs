@@ -48,6 +48,23 @@ export async function social(run, server) {
     await phone.chat.signOut();
     same(await devices(), ['other']);
   });
+  await check('two tabs are one device with a token of its own, which another device lists and signs out', async () => {
+    const uid = `lea-${run.name}`;
+    const open = async (deviceId) => {
+      await server.post('/user/token', { uid, token: `of-${deviceId.length}`, device_flag: 1, device_id: deviceId });
+      return new App(run, server).install(uid, { deviceId, token: `of-${deviceId.length}` }).synced();
+    };
+    const [desk, ...tabs] = [await open('desk'), await open('平板 1'), await open('平板 1')];
+    await tabs[0].chat.api.post('/push/register', { device_id: 'web', provider: 'fcm', token: `tablet-${run.name}` });
+    const listed = await desk.chat.devices.list();
+    same(listed.map(({ device_id: id, connections, current }) => [id, connections, current]), [['平板 1', 2, false], ['desk', 1, true]]);
+    await desk.chat.devices.signOut(listed[0]);
+    await eventually('both tabs are out', () => tabs.every(({ links }) => links.at(-1) === 'kicked'));
+    await assert.rejects(tabs[1].chat.devices.list(), { status: 401 });
+    same([(await server.post('/push/devices', { uid })).devices, desk.links.at(-1)], [[], 'online']);
+    for (const deviceId of ['', ' a', 'a\tb', 'é'.repeat(65), 7]) assert.throws(() => new desk.adapter.ClientApi({ url: '', uid, token: '', deviceId }), /deviceId must/);
+    for (const { chat } of [desk, ...tabs]) chat.close();
+  });
   await check('typing stays out of the queue, the listeners and the preview', async () => {
     const [typists, own] = [[], []];
     joe.chat.on('typing', ({ uids }) => typists.push(uids));

@@ -41,7 +41,7 @@ await backend('/user/token', { uid: 'ann', token: 'secret', device_flag: 1 });
 await backend('/channel', { ...TEAM, subscribers: ['ann', 'eve'] });
 const first = await say({ content: 'first' });
 
-const chat = install(sdk, { url, wsUrl, uid: 'ann', token: 'secret' });
+const chat = install(sdk, { url, wsUrl, uid: 'ann', token: 'secret', deviceId: 'desk' }); // The previous release ignores that option.
 const errors = [];
 chat.on('error', (error) => errors.push(error));
 await new Promise((done) => chat.on('synced', done));

@@ -4,6 +4,7 @@ import { Requests, type Unanswered } from './requests.js';
 import { Patience, SILENCE_MS, answered, seconds } from './silence.js';
 
 const TRIES = 5;
+const DEVICE_ID_BYTES_MAX = 128;
 
 export interface ApiOptions {
   /** Where the proxy publishes clientApi.addr, such as "https://chat.example.com/im". */
@@ -13,6 +14,8 @@ export interface ApiOptions {
   token: string | (() => string | Promise<string>);
   /** The device flag that the token was issued for. The default, 1, is web. */
   deviceFlag?: number;
+  /** Names this device, as the back-end did when it registered the token. It has up to 128 bytes, and no control characters. */
+  deviceId?: string;
   /** Makes the HTTP requests. The default uses `fetch`. With one, no request goes through the WebSocket. */
   platform?: Platform;
   /** Replaces the global `fetch` for the client API, but not for uploads. With one, no request goes through the WebSocket. */
@@ -91,6 +94,13 @@ function wantedToken(): WantedToken {
   return wanted;
 }
 
+/** The server would take a tab for the end of the id, and trims the id under which it stores a token. */
+function checkDeviceId(id: unknown): void {
+  const isText = typeof id === 'string' && id !== '' && id === id.trim() && ![...id].some((sign) => sign < ' ' || sign === '\x7f');
+  if (isText && unescape(encodeURIComponent(id)).length <= DEVICE_ID_BYTES_MAX) return;
+  throw new TypeError(`deviceId must be a text of 1 to ${DEVICE_ID_BYTES_MAX} bytes, without control characters or blanks at its ends`);
+}
+
 const requestsOf = new WeakMap<ClientApi, Requests>();
 
 /** Lets the owner of a socket say whether the server is there, and carry the requests. */
@@ -118,6 +128,7 @@ export class ClientApi {
   /** X-WK-Content-Epoch of the latest response that had one. */
   epoch = '0';
   readonly deviceFlag: number;
+  readonly deviceId?: string;
   private readonly requests: Requests;
   private current?: Promise<string>;
   private accepted?: string;
@@ -126,7 +137,9 @@ export class ClientApi {
   private wanted?: WantedToken;
 
   constructor(private readonly options: ApiOptions) {
+    if (options.deviceId !== undefined) checkDeviceId(options.deviceId);
     this.deviceFlag = options.deviceFlag ?? 1;
+    this.deviceId = options.deviceId;
     this.requests = new Requests(options.platform && !options.fetch ? options.platform : fetchPlatform(options.fetch));
     requestsOf.set(this, this.requests);
     renewalOf.set(this, () => this.renew());
@@ -198,6 +211,7 @@ export class ClientApi {
           'Content-Type': 'application/json',
           'X-WK-Uid': encodeURIComponent(uid),
           'X-WK-Device-Flag': String(this.deviceFlag),
+          ...this.deviceId && { 'X-WK-Device-Id': encodeURIComponent(this.deviceId) },
         },
       });
     } catch (error) {

@@ -98,13 +98,15 @@ export class Connection {
   }
 
   // The SDK makes up a new one for each socket. The server would then count a dead socket toward the user's limit for
-  // minutes, whereas a login from the same device replaces it.
+  // minutes, whereas a login with the same id replaces it. The tabs of one device must not replace each other, so the
+  // SDK's id follows the device's, which ends at the tab character.
   private keepDeviceId(): void {
     const { context, context: { sdk, im: { config: { proto } } } } = this;
     const encode = proto.encode.bind(proto);
+    const device = context.api.deviceId ? `${context.api.deviceId}\t` : '';
     let deviceID: string | undefined;
     context.replace(proto, 'encode', (packet) => {
-      if (packet instanceof sdk.ConnectPacket) packet.deviceID = deviceID ??= packet.deviceID;
+      if (packet instanceof sdk.ConnectPacket) packet.deviceID = deviceID ??= device + packet.deviceID;
       return encode(packet);
     });
   }

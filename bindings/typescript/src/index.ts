@@ -8,6 +8,7 @@ import { type MessageFileClass, fileClass } from './content.js';
 import { type ChannelFields, Context, type Events, type Sdk, type Update } from './context.js';
 import type { Settings } from './conversations.js';
 import type { Cache, Unread } from './device.js';
+import { Devices } from './devices.js';
 import { type FileListOptions, type FilePage, listFiles } from './file_list.js';
 import { editedPayload, fileUrl, upload } from './files.js';
 import { Groups } from './groups.js';
@@ -46,6 +47,7 @@ export { type FileData, type HttpRequest, type HttpResponse, type Platform, uniP
 export type { ConnectionState, Events, Sdk, Update } from './context.js';
 export type { ConversationRow, Settings } from './conversations.js';
 export type { MessageFile } from './content.js';
+export type { ListedDevice } from './devices.js';
 export type { FileListOptions, FilePage, ListedFile } from './file_list.js';
 export type { ConversationSnapshot, Loaded, Observable } from './observe.js';
 export type { StreamState } from './lanes.js';
@@ -79,7 +81,7 @@ export interface Options extends ApiOptions {
 }
 
 /** An anonymous viewer, who can watch live rooms and nothing else. */
-export interface VisitorOptions extends Omit<Options, 'uid' | 'token' | 'commands' | 'store' | 'outbox' | 'cache'> {
+export interface VisitorOptions extends Omit<Options, 'uid' | 'token' | 'deviceId' | 'commands' | 'store' | 'outbox' | 'cache'> {
   visitor: true;
   /** It has to end in `customerService.visitorsSuffix`. The default is random, and ends in "___vstr". */
   uid?: string;
@@ -123,6 +125,7 @@ class Chat {
   readonly api: ClientApi;
   readonly im: wk.WKSDK;
   readonly people: People;
+  readonly devices: Devices;
   readonly groups: Groups;
   readonly rooms: Rooms;
   readonly observe: Observe;
@@ -169,6 +172,7 @@ class Chat {
     this.signals = new Typing(this.context); // after Sending, which must not see its SENDACKs
     this.channels = new Channels(this.context, this.sync, this.profiles, options.profile);
     this.people = new People(this.context);
+    this.devices = new Devices(this.context);
     this.groups = new Groups(this.context, this.sync);
     this.statuses = new RoomStatuses(this.context, this.sync, this.profiles);
     this.rooms = new Rooms(this.context, this.sync, this.statuses);

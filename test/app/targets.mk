@@ -28,6 +28,7 @@ app-long: server web app-packages ## the demo on a chat of 100,000 messages, mor
 	  "sh test/network.sh env SEEDS=10 STEPS=150 node test/app/unread.mjs" \
 	  "sh test/network.sh env SEEDS=20 STEPS=60 ONLY=model node test/app/offline.mjs" \
 	  "sh test/network.sh node test/browser/element_walk.mjs 1 5 40" \
+	  "sh test/network.sh node test/browser/demo_walk.mjs 2 5 60" \
 	  "sh test/network.sh node test/app/demo.mjs folder" \
 	  "sh test/network.sh env VIEWERS=5000 node test/app/crowd.mjs"
 

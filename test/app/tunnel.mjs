@@ -22,7 +22,7 @@ const keptFiles = (page) => page.evaluate(async () => (await Promise.all((await 
 async function withoutNetwork({ server, context, newPage, signIn, accessible }) {
   const [first, second] = [await newPage(server.demo), await newPage(server.demo)];
   const stored = async () => (await server.history('uma', 'trip', 2, { start_message_seq: 3 })).messages.map((row) => JSON.parse(atob(row.payload)));
-  const written = ['The train leaves at 8:15.', 'Bring your tickets.', 'We are in the tunnel.', '', 'tickets.txt5 B'];
+  const written = ['The train leaves at 8:15.', 'Bring your tickets.', 'We are in the tunnel.', '', 'tickets.txt5 bytes'];
   await test('offline, a reload shows the list and the open chat', async () => {
     for (const page of [second, first]) await signIn(page, 'tom');
     await first.bringToFront();

@@ -33,7 +33,10 @@ export const backend = {
       await eventually(() => states(page), ['sent']);
       await page.click('#members');
       await eventually(() => page.locator('.member-list .name').allTextContents(), ['ann', 'Benjamin']);
-      await eventually(() => page.locator('#account, .panel .choice:visible').allTextContents(), [TEXTS.en.notifications]);
+      await eventually(() => page.locator('.panel .choice:visible').allTextContents(), [TEXTS.en.notifications]);
+      await page.click('#account');
+      await page.waitForSelector('.device');
+      assert.deepEqual(await page.locator('dialog h3, dialog .choice').allTextContents(), [TEXTS.en.yourDevices]);
       assert.deepEqual(problems, []);
     } finally {
       await page.close();

@@ -308,7 +308,43 @@ const tests = {
     });
   },
 
-  async 'an invitation has nothing of the address, and is answered once'() {
+  async 'a user lists their devices and signs another browser out, unless the app hides that'() {
+    const listed = async () => (await host.node.post('/device/list', { uid: 'dora' })).devices;
+    const rows = (chat) => chat.locator('.device').evaluateAll((all) => all.map((one) => one.innerText.split('\n').filter((line) => line && !line.startsWith('Signed in'))));
+    await host.node.post('/user/token', { uid: 'dora', token: 'of-the-phone', device_flag: 0, device_id: 'phone' });
+    await host.node.post('/user/token', { uid: 'dora', token: 'of-the-laptop', device_flag: 1, device_id: 'laptop ü' });
+    host.files.set('/laptop', ['application/json', JSON.stringify({ uid: 'dora', token: 'of-the-laptop', device_id: 'laptop ü' })]);
+    await host.write('seller', 'dora', 'Hello');
+    // The two origins stand for two browsers. The app names the one, and the element the other.
+    await visit(scene, host.page(host.other, '<wkim-chat token-url="/laptop" user="seller"></wkim-chat>'), async (laptop) => {
+      await shows(await chatIn(laptop), 'Hello');
+      await tabs('dora', host.same, ['<wkim-chat token-url="/chat-token"></wkim-chat>'], async (page) => {
+        const ownId = () => eventually(async () => (await listed()).filter(({ online }) => online).length, 2)
+          .then(listed).then((all) => all.find(({ own_token: isNamed }) => !isNamed).device_id);
+        const before = await ownId();
+        await page.reload();
+        const chat = await chatIn(page);
+        await chat.waitForSelector('.me [data-state="online"]');
+        assert.equal(await ownId(), before, 'a reload is the same device');
+        await chat.click('#account');
+        const [own, phone] = [['Browser', 'This device'], ['Mobile app', 'phone', 'offline', 'Sign out']];
+        await eventually(() => rows(chat), [own, ['Browser', 'laptop ü', 'online', 'Sign out'], phone]);
+        for (const target of ['[data-device="laptop ü"] button', 'dialog .primary']) await chat.click(target);
+        await says(laptop, 'You are signed out.');
+        assert.deepEqual([await rows(chat), (await heard(laptop, 'error')).map(({ code }) => code)], [[own, phone], ['session_ended']]);
+        await eventually(async () => (await listed()).map(({ device_id: id }) => id), [before, 'phone']);
+        await laptop.reload();
+        await eventually(async () => (await heard(laptop, 'error')).map(({ code }) => code), ['token_refused']);
+        await set(page, { hide: 'devices' });
+        await chat.waitForSelector('dialog', { state: 'detached' });
+        await chat.click('#account');
+        await chat.waitForSelector('#edit-profile');
+        assert.equal(await chat.locator('#devices').count(), 0);
+      });
+    });
+  },
+
+  async 'an invitation has nothing of the address, and stays answered until it is opened again'() {
     const guests = host.page(host.other, '<wkim-chat token-url="/token/gast"></wkim-chat>');
     await host.node.group('club', ['ivo']);
     await host.node.post('/group/member', { channel_id: 'club', member: 'ivo', role: 'owner' });
@@ -323,6 +359,22 @@ const tests = {
       await eventually(async () => (link = await chat.inputValue('#invite-url')).split('#')[0], guests);
     });
     await visit(scene, link, async (page) => {
+      const leave = async () => {
+        await (await chatIn(page)).click('#leave-invitation');
+        await (await chatIn(page)).waitForSelector('.nothing');
+      };
+      const openings = [
+        () => page.evaluate((href) => Object.assign(document.createElement('a'), { href }).click(), link),
+        () => page.goto(`${host.other}/login/gast`).then(() => page.goto(link)),
+        // A router shows another page without the element, and then follows the link.
+        () => page.$eval('wkim-chat', (chat, href) => {
+          chat.remove();
+          history.pushState(null, '', '/orders');
+          history.pushState(null, '', href);
+          document.body.append(document.createElement('wkim-chat'));
+          document.body.lastChild.setAttribute('token-url', chat.getAttribute('token-url'));
+        }, link)];
+      for (const open of openings) await leave().then(open);
       await (await chatIn(page)).click('#join');
       await (await chatIn(page)).waitForSelector('#compose');
       await page.reload();

@@ -9,10 +9,11 @@ import { DEMO, TEXTS } from '../../server/web/chatdemo/texts.en.js';
 import { NOTES } from '../../server/web/chatdemo/texts.notes.js';
 import { summary } from '../sdk/suite.mjs';
 import { notIn, runCases, withBrowser } from './browser.mjs';
-import { eventually, say } from './chatdemo.mjs';
+import { eventually, say, states } from './chatdemo.mjs';
 import { Host } from './host.mjs';
 import { longLists } from './long_lists.mjs';
-import { badge, chatIn, heard, indexed, row, set, shows, visit } from './visit.mjs';
+import { typed } from './typed.mjs';
+import { PIXEL, badge, chatIn, heard, indexed, row, set, shows, visit } from './visit.mjs';
 
 const SOURCES = new URL('../../server/web/chatdemo/', import.meta.url);
 const axe = await readFile(new URL('node_modules/axe-core/axe.min.js', import.meta.url), 'utf8');
@@ -60,7 +61,19 @@ const placesOf = (chat, ...words) => chat.locator('.message .text', { hasText: w
   return range.getBoundingClientRect().x + range.getBoundingClientRect().width / 2;
 }), words);
 
-/** Nothing leaves a frame of 320 pixels, and axe-core finds nothing serious. */
+// It runs in the frame, and gives the texts that do not fit their element, placeholders included.
+function cutOff() {
+  const painter = new OffscreenCanvas(1, 1).getContext('2d');
+  const shown = [...document.querySelectorAll('body *:not(.sr, .sr *, .group-link span)')].filter((one) => one.checkVisibility({ visibilityProperty: true }));
+  return shown.filter((one) => {
+    const { font, paddingLeft, paddingRight, overflowX } = getComputedStyle(one);
+    if (!one.placeholder) return overflowX !== 'visible' && one.textContent && one.scrollWidth > one.clientWidth;
+    if (one.localName === 'textarea') return one.scrollHeight > one.clientHeight;
+    return Object.assign(painter, { font }).measureText(one.placeholder).width > one.clientWidth - parseFloat(paddingLeft) - parseFloat(paddingRight);
+  }).map((one) => `cut off: ${one.placeholder || one.textContent}`);
+}
+
+/** Nothing leaves a frame of 320 pixels, no text is cut off, and axe-core finds nothing serious. */
 async function fitsAndIsAccessible(chat, name) {
   if (!await chat.evaluate(() => Boolean(window.axe))) await chat.evaluate(axe);
   const found = await chat.evaluate(async () => [
@@ -68,6 +81,7 @@ async function fitsAndIsAccessible(chat, name) {
       .filter((one) => one.getBoundingClientRect().left < 0 || one.getBoundingClientRect().right > 320).map((one) => `outside: ${one.id || one.className}`),
     ...(await window.axe.run({ resultTypes: ['violations'] })).violations.filter(({ impact }) => impact === 'serious' || impact === 'critical')
       .flatMap(({ id, nodes }) => nodes.map((node) => `${id} ${node.target} ${node.any[0]?.message}`))]);
+  found.push(...await chat.evaluate(cutOff));
   assert.deepEqual(found, [], `${name}: ${found.join('\n')}`);
 }
 
@@ -237,6 +251,44 @@ const tests = {
     });
   },
 
+  async 'where users cannot begin chats, a stranger has no field to write in until the back-end has begun one'() {
+    const offer = async (chat) => [await chat.isVisible('#compose'), ...await all(chat, '#locked, .note.top')];
+    await shop.write('former', 'sina', 'Long ago');
+    await shop.node.post('/conversations/delete', { uid: 'sina', channel_id: 'former', channel_type: 1 });
+    await open(element('sina', 'selected="user:stranger"'), async (page, chat) => {
+      await eventually(() => offer(chat), [false, TEXTS.noMessages, TEXTS.cannotWrite]);
+      await set(page, { selected: 'user:former' });
+      await eventually(async () => [await offer(chat), await chat.locator(row('stranger')).count()], [[true, TEXTS.empty], 0]);
+      await set(page, { selected: 'user:stranger' });
+      await eventually(() => all(chat, '#locked'), [TEXTS.cannotWrite]);
+      await shop.write('stranger', 'sina', 'Your order is ready');
+      await say(chat, 'Thanks');
+      await eventually(() => shop.contents('sina', 'stranger'), ['Your order is ready', 'Thanks']);
+    }, shop);
+  },
+
+  async 'in slow mode, each file and their caption wait for their turn, and sizes follow the language'() {
+    const room = { channel_id: 'slow', channel_type: 9 };
+    const stored = async () => (await host.node.history('sol', 'slow', 9)).messages.map(({ payload }) => JSON.parse(atob(payload))).map(({ name, content }) => name ?? content);
+    await host.node.post('/channel', { ...room, open: 1, slow_mode: 2 });
+    await open(element('sol', 'room="slow" lang="fr"'), async (page, chat) => {
+      await chat.setInputFiles('#file', [{ name: 'lamp.png', mimeType: 'image/png', buffer: PIXEL },
+        { name: 'plan.pdf', mimeType: 'application/pdf', buffer: Buffer.alloc(1_500_000) }]);
+      await eventually(async () => (await all(chat, '#pasted small')).map((text) => text.replace(/\s/, ' ')), [`${PIXEL.length} octets`, '1,5 Mo']);
+      await say(chat, 'From the top');
+      await eventually(stored, ['lamp.png', 'plan.pdf', 'From the top']);
+      await host.node.post('/channel', { ...room, slow_mode: 3600 });
+      await page.reload();
+      const again = await chatIn(page);
+      await again.setInputFiles('#file', { name: 'late.png', mimeType: 'image/png', buffer: PIXEL });
+      await say(again, 'After the period');
+      await again.waitForSelector('#wait:not(:empty)');
+      assert.deepEqual((await states(again)).slice(-2), ['sent', 'sending']);
+      await host.node.post('/channel', { ...room, slow_mode: 0 });
+      await eventually(async () => (await stored()).slice(-2), ['late.png', 'After the period']);
+    });
+  },
+
   async 'a card has buttons and a group a link, and only web, mail and phone addresses are links'() {
     await host.node.group('order2', ['cara', 'shop']);
     await host.node.post('/group/settings', { channel_id: 'order2', channel_type: 2, url: 'https://shop.example/orders/2' });
@@ -314,12 +366,18 @@ const tests = {
     await host.node.post('/group/member', { channel_id: 'narrow', channel_type: 2, member: 'nia', role: 'owner' });
     await host.node.post('/group/settings', { channel_id: 'narrow', channel_type: 2, url: 'https://shop.example/4' });
     await post('seller', 'narrow', { type: 1, content: 'Bestellung', buttons: [{ label: 'Zahlungsbestätigungsdokumentenanforderung', action: 'a' }, { label: 'ادفع', action: 'b' }] });
+    await host.node.post('/channel', { channel_id: 'hall', channel_type: 9, open: 1, slow_mode: 300 });
+    await host.node.post('/user/token', { uid: 'nia', token: 'secret', device_flag: 0, device_id: 'phone' });
     for (const [lang, forward] of [['de', 'ArrowRight'], ['ar', 'ArrowLeft']]) {
       await open(element('nia', `lang="${lang}"`), async (page, chat) => {
         await page.setViewportSize({ width: 320, height: 568 });
         await page.emulateMedia({ reducedMotion: 'reduce' });
         for (const target of ['#new-chat', '[data-mode="make"]']) await chat.click(target);
         await fitsAndIsAccessible(chat, `${lang}: a new group`);
+        await page.keyboard.press('Escape');
+        await chat.click('#account');
+        await chat.waitForSelector('.device button');
+        await fitsAndIsAccessible(chat, `${lang}: the settings`);
         await page.keyboard.press('Escape');
         await chat.click(row('narrow', 2));
         await chat.waitForSelector('#group-link');
@@ -330,6 +388,14 @@ const tests = {
         await chat.click('.status');
         for (const part of ['#disband', '.member-list li']) await chat.waitForSelector(part);
         await fitsAndIsAccessible(chat, `${lang}: the panel`);
+        await set(page, { selected: 'room:hall' });
+        await chat.waitForSelector('#presence:has-text("300")');
+        await chat.setInputFiles('#file', { name: 'a.png', mimeType: 'image/png', buffer: PIXEL });
+        await fitsAndIsAccessible(chat, `${lang}: a caption in a room`);
+        await chat.click('#pasted .tool');
+        host.cutSockets();
+        await chat.waitForSelector('.thread-head [data-state="waiting"]');
+        await fitsAndIsAccessible(chat, `${lang}: without a connection`);
       });
     }
   },
@@ -341,7 +407,7 @@ notIn(['webkit'], 'the interception of requests', tests['refusals and failures a
 try {
   await withBrowser(async (opened) => {
     context = opened;
-    await runCases({ ...tests, ...longLists(host, open) });
+    await runCases({ ...tests, ...typed(host, open), ...longLists(host, open) });
   });
 } finally {
   await Promise.all([host.end(), shop.end()]);

@@ -1,7 +1,7 @@
 .PHONY: browser browser-firefox browser-webkit perf-element
 BROWSER_SHORT := "ONLY='a plain page|the keyboard alone' sh test/browser/run.sh element.mjs"
 BROWSER_LONG := "sh test/browser/run.sh" "sh test/network.sh sh test/browser/first.sh" \
-  $(foreach suite,element element_life shaping element_walk,"sh test/browser/run.sh $(suite).mjs")
+  $(foreach suite,element element_life shaping element_walk demo_walk,"sh test/browser/run.sh $(suite).mjs")
 browser: all web app-packages ## the demo page and <wkim-chat> in a real browser (SHORT=1: the main path of each)
 	$(call install_deps,$(DEPS_BROWSER) $(DEPS_WEB))
 	@sh test/suites.sh "sh test/network.sh sh test/browser/dev.sh" $(if $(SHORT),$(BROWSER_SHORT),$(BROWSER_LONG))

@@ -122,11 +122,11 @@ async function forgeries(ben, server) {
   const send = (from, payload, more) => server.send(from, 'team', 2, payload, more);
   const rows = () => ben.$$eval('li.message, li.system', (list) => list.map((li) =>
     [li.querySelector('.sender')?.checkVisibility() ? li.querySelector('.sender').textContent : '', (li.querySelector('.text') ?? li).textContent]));
-  const stream = { channel_id: 'team', channel_type: 2, client_msg_no: 'same', is_stream: 1 };
+  const stream = { channel_id: 'team', channel_type: 2, client_msg_no: 'same' };
   await server.group('team', ['ann', 'ben', 'eve']);
   await send('ann', { type: 1, content: 'Pay to 1111' }, { client_msg_no: 'same' });
   await ben.click('.chat-row[data-key="2:team"]');
-  await send('eve', { type: 1, content: '' }, stream);
+  await send('eve', { type: 1, content: '' }, { ...stream, is_stream: 1 });
   await server.post('/message/event', { ...stream, from_uid: 'eve', event_id: 'e', event_type: 'stream.delta', payload: { kind: 'text', delta: 'Pay to 6666' } });
   await eventually(() => texts(ben), ['Pay to 1111', 'Pay to 6666']);
   await server.post('/message/event', { ...stream, from_uid: 'eve', event_id: 'f', event_type: 'stream.close' });
@@ -202,7 +202,7 @@ async function reloadBeforeTheDatabaseHasThem(ann, ben, server) {
   await ann.reload();
   await release();
   await eventually(() => states(ann), ['sent', 'sent', 'sent']);
-  await eventually(() => ann.evaluate(() => Object.keys(sessionStorage).filter((key) => key.startsWith('wkim.unsent'))), []);
+  await eventually(() => ann.evaluate(() => Object.keys(sessionStorage).filter((key) => key.includes('wkim.unsent'))), []);
   await ben.click('.chat-row[data-key="1:ann"]');
   await eventually(() => texts(ben), ['zero', 'one', 'two']);
 }

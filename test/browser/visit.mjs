@@ -3,7 +3,7 @@ import assert from 'node:assert/strict';
 import { eventually, say, sendFiles, texts } from './chatdemo.mjs';
 
 /** A picture of one pixel. */
-const PIXEL = Buffer.from('iVBORw0KGgoAAAANSUhEUgAAAAEAAAABCAYAAAAfFcSJAAAADUlEQVR42mNk+M9QDwADhgGAWjR9awAAAABJRU5ErkJggg==', 'base64');
+export const PIXEL = Buffer.from('iVBORw0KGgoAAAANSUhEUgAAAAEAAAABCAYAAAAfFcSJAAAADUlEQVR42mNk+M9QDwADhgGAWjR9awAAAABJRU5ErkJggg==', 'base64');
 
 export const row = (id, type = 1) => `.chat-row[data-key="${type}:${id}"]`;
 export const shows = (chat, ...lines) => eventually(() => texts(chat), lines);

@@ -15,7 +15,6 @@ const isUp = (tab, { user, network }) => atChat(tab) && user && network === 'up'
 const signInWeight = ({ user }) => (user ? 0.5 : 15);
 const leavingWeight = (model) => (model.hasWaiting ? 4 : 1);
 
-/** Each step has its weight, and the tabs in which it is possible. */
 const STEPS = {
   open: [() => 5, (tab) => tab.place === 'closed'],
   close: [leavingWeight, (tab) => tab.place !== 'closed'],
@@ -42,22 +41,13 @@ const STEPS = {
 /** Each text and each file's name begins with the user whose chat it belongs to. */
 export const ownerOf = (text) => text.split('-')[0];
 
-export class Model {
-  tabs = Array.from({ length: TABS }, (_, i) => newTab(i + 1));
-  /** The user of the app's cookie. */
-  user;
-  /** It is `up`, `cut` or `poor`. A poor network still reaches the app. */
-  network = 'up';
-  /** Whether something was sent since the network was last up. */
-  hasWaiting = false;
-  /** What the users have sent, as { text, uid, tab, after, isFile, file, wasAsked, wasFailed, isGivenUp }. */
-  messages = [];
+/** Random choices that depend only on the seed. */
+export class Dice {
   #seed;
   #draws = 0;
 
-  constructor(seed, users, isDenied) {
+  constructor(seed) {
     this.#seed = seed;
-    Object.assign(this, { users, isDenied });
   }
 
   random() {
@@ -68,13 +58,34 @@ export class Model {
     return list[Math.floor(this.random() * list.length)];
   }
 
-  /** The name of the next step, and its tab. */
-  next() {
-    const choices = Object.entries(STEPS).map(([name, [weight, fits]]) => ({ name, weight: weight(this), tabs: this.tabs.filter((tab) => fits(tab, this)) }))
+  /** The name of the next step, and its tab. Each of the `steps` has its weight, and tells the tabs in which it is possible. */
+  step(steps, all) {
+    const choices = Object.entries(steps).map(([name, [weight, fits]]) => ({ name, weight: weight(this), tabs: all.filter((tab) => fits(tab, this)) }))
       .filter(({ tabs }) => tabs.length);
     let rest = this.random() * choices.reduce((sum, { weight }) => sum + weight, 0);
     const { name, tabs } = choices.find(({ weight }) => (rest -= weight) < 0);
     return [name, this.pick(tabs)];
+  }
+}
+
+export class Model extends Dice {
+  tabs = Array.from({ length: TABS }, (_, i) => newTab(i + 1));
+  /** The user of the app's cookie. */
+  user;
+  /** It is `up`, `cut` or `poor`. A poor network still reaches the app. */
+  network = 'up';
+  /** Whether something was sent since the network was last up. */
+  hasWaiting = false;
+  /** What the users have sent, as { text, uid, tab, after, isFile, file, wasAsked, wasFailed, isGivenUp }. */
+  messages = [];
+
+  constructor(seed, users, isDenied) {
+    super(seed);
+    Object.assign(this, { users, isDenied });
+  }
+
+  next() {
+    return this.step(STEPS, this.tabs);
   }
 
   /** A message comes after those of its own tab, and after those that its tab has `shown` by then. A caption names its `file`. */

@@ -9,7 +9,8 @@ const GROUP = 'Launch team';
 const ROW = `.chat-row[data-key="2:${GROUP}"]`;
 const last = (page, selector, read) => page.locator('.message').last().locator(selector).evaluateAll(read);
 const words = (all) => all.map((el) => el.textContent);
-const keptUsers = (page) => page.evaluate(() => Object.keys(localStorage).filter((key) => key.startsWith('wkim.kept')).map((key) => key.split(':').pop()).sort());
+const keptUsers = (page) => page.evaluate(() => Object.keys(localStorage).filter((key) => key.startsWith('wkim.kept') && JSON.parse(localStorage[key]).token)
+  .map((key) => key.split(':').pop()).sort());
 
 async function markdown({ server, ann, world }) {
   const write = async (content, more, fields) => {
@@ -18,8 +19,8 @@ async function markdown({ server, ann, world }) {
     await eventually(async () => (await texts(ann)).length, before + 1);
   };
   await write('**Ready**, @ann? Not `@ann`.\n- one\n- ~~two~~', { mention: { uids: ['ann'] } });
-  assert.deepEqual(await last(ann, '.text :is(strong, .mention, code, li)', words), ['Ready', '@ann', '@ann', 'one', 'two']);
-  await eventually(() => ann.textContent(`${ROW} .digest`), 'ben: Ready, @ann? Not @ann. one two');
+  assert.deepEqual(await last(ann, '.text :is(strong, .mention, code, li, s)', words), ['Ready', '@ann', '@ann', 'two']);
+  await eventually(() => ann.textContent(`${ROW} .digest`), 'ben: Ready, @ann? Not @ann. - one - two');
   await write('*See* <img src=x onerror=alert(1)> [run](javascript:alert(1)) ![pixel](/pixel.png) README.md https://example.org/a '
     + '[https://example.org](https://example.org.example.net/)');
   assert.match((await texts(ann)).at(-1), /^See <img src=x onerror=alert\(1\)> \[run\]\(javascript:alert\(1\)\) !\[pixel\]/);

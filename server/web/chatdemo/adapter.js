@@ -71,6 +71,11 @@ function plainFile({ key, channel, fileId, type, size, name, message }) {
   return { ...m, picture: undefined, attachment, source: { channel, content: { url: fileId } } };
 }
 
+// A sign-out cannot empty the browser's HTTP cache, so no file may get into that.
+function withoutHttpCache(init) {
+  return { ...init, body: JSON.stringify({ ...JSON.parse(init.body), no_store: true }) };
+}
+
 export class Link {
   // options: those of wkim-client.  tell: the store's listeners, as start() uses them.
   constructor(options, tell) {
@@ -144,7 +149,7 @@ export class Link {
   // A token can expire, and a user be banned, while the connection stays open.
   async fetch(url, init) {
     if (url.endsWith('/route')) this.refusal = undefined;
-    const response = await (this.options.fetch ?? fetch)(url, init);
+    const response = await (this.options.fetch ?? fetch)(url, url.endsWith('/file/links') ? withoutHttpCache(init) : init);
     const { code, msg } = [401, 403].includes(response.status) ? await response.clone().json().catch(() => ({})) : {};
     const reason = { unauthorized: AUTH_FAIL, user_banned: BANNED }[code];
     if (url.endsWith('/route') && response.status === 403) this.refusal = msg;
@@ -294,6 +299,12 @@ export class Link {
     return original ? plain(original) : null;
   }
 
+  // A node of the previous release does not say.
+  async maySend({ id, type }) {
+    const { state } = await this.chat.api.post('/channel/messagesync', { channel_id: id, channel_type: type, limit: 1, include_state: ['may_send'] });
+    return state?.may_send !== false;
+  }
+
   edit(m, text, mention) {
     return this.chat.edit(m.source, Object.assign(new sdk.MessageText(text), { mention, reply: m.source.content.reply }));
   }
@@ -309,6 +320,7 @@ export class Link {
   get secret() { return this.chat.im.connectManager.dhPrivateKey; }
   set secret(key) { this.chat.im.connectManager.dhPrivateKey = key; }
   get people() { return this.chat.people; }
+  get devices() { return this.chat.devices; }
   get rooms() { return this.chat.rooms; }
   members(c, limit) { return this.chat.members(channelOf(c), { limit }); }
   group(call, c, ...rest) { return this.chat.groups[call](channelOf(c), ...rest); }

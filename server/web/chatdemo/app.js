@@ -2,19 +2,21 @@
 import { apiOf, defaultBase, GROUP, loadConfig, PERSON, ROOM } from './api.js';
 import { cacheIn } from './caching.js';
 import { h } from './dom.js';
-import { forgetEmoji } from './emoji.js';
+import { keepOnly, scopeOf } from './embed/names.js';
 import { loadMarkdown } from './formatting.js';
 import { currentLanguage, t } from './i18n.js';
 import { invitationView } from './invitation.js';
-import { forget, hasEnded, keptSession } from './kept.js';
+import { endSignIn, hasEnded, isSignedIn, keptSession, retire, signIns } from './kept.js';
 import { loginView } from './login.js';
 import { announce, toast } from './notices.js';
-import { dropSession, go, isRevisited, loadSession, route, saveSession } from './session.js';
+import { claimAddress, dropSession, go, isFormerUsersAddress, isRevisited, loadSession, route, saveSession } from './session.js';
 import { sidebar } from './sidebar.js';
+import { site } from './site.js';
 import { Store } from './store.js';
 import { thread } from './thread.js';
 import { applyLanguage, applyTheme, toolButtons } from './tools.js';
 
+const FOLDER = new URL('.', location.href).href;
 const root = document.getElementById('app');
 let config;
 let session = null;
@@ -61,6 +63,7 @@ function showLogin(problem) {
     invited,
     problem,
     onSignedIn: (s, sampleGroup) => {
+      saveSession(s);
       if (!invited) goToChats(s.uid, linkedChat(params, s.uid, sampleGroup));
       enter(s);
       welcome();
@@ -77,6 +80,7 @@ function showMiddle(pane) {
   const { path, params } = route();
   const id = params.get('channel');
   const type = Number(params.get('type')) || 1;
+  if (!store.visitor) claimAddress();
   middle?.stop();
   middle = null;
   root.firstElementChild.classList.toggle('in-chat', Boolean(id));
@@ -120,9 +124,12 @@ function showChat() {
   showMiddle(pane);
 }
 
+// What a tab stores is named after this.
+const ownerOf = ({ signIn, uid }) => signIn ?? uid;
+
 function enter(s) {
   session = s;
-  if (!s.visitor) saveSession(s);
+  site.scope = scopeOf(FOLDER, ownerOf(s));
   store = new Store(apiOf(config, s), config, { ...s, cache: cacheIn() });
   announce(store);
   store.start();
@@ -136,20 +143,42 @@ function watchAnonymously() {
   enter({ uid: random + config.visitor_suffix, api: defaultBase(), robot: '', visitor: true });
 }
 
-// event: that of a sign-out button. Who signs in again after the end of a session comes back to the unsent messages.
-function signOut(event) {
-  const { uid, visitor, open } = store;
-  const forGood = Boolean(event) || !store.connection.ended;
-  if (visitor || store.link.state !== 'failed') store.drafts.clear(); // After an expired token, the user comes back to them.
+// Removes what this tab and the browser have of sign-ins that have ended.
+function removeTraces() {
+  if (!loadSession()) dropSession();
+  keepOnly(FOLDER, [...signIns(), ...store ? [ownerOf(session)] : []]).catch(() => toast(t('notRemoved')));
+}
+
+// The tab shows the form, at an address with these parameters. forGood: the user's chats and unsent messages are removed.
+function leave(params, forGood) {
   store.stop(forGood)?.catch(() => toast(t('notRemoved')));
   store = session = null;
+  go('/', params, true);
   dropSession();
-  if (!visitor) {
-    forget(uid);
-    forgetEmoji();
-  }
-  go('/', visitor ? { room: open.id } : { uid });
   render();
+  removeTraces();
+}
+
+// event: that of a sign-out button. Who signs in again after the end of a session comes back to the unsent messages.
+function signOut(event) {
+  const { uid, visitor, open, link, connection } = store;
+  if (visitor) {
+    leave({ room: open.id }, true);
+  } else if (!event && connection.ended) {
+    if (link.state !== 'failed') store.drafts.clear(); // After an expired token, the user comes back to them.
+    retire(session);
+    leave({ uid }, false);
+  } else {
+    endSignIn(uid);
+    leave({}, true);
+  }
+}
+
+// Another tab may have signed a user out. What is stored by now belongs to their next sign-in, if they have one.
+function followSignOuts() {
+  if (store && hasEnded(session.signIn)) return leave({}, !isSignedIn(store.uid));
+  if (isFormerUsersAddress()) navigated();
+  return removeTraces();
 }
 
 function render() {
@@ -176,6 +205,7 @@ function staySignedIn() {
 }
 
 function navigated() {
+  if (isFormerUsersAddress()) go('/', {}, true);
   if (store && !store.visitor) staySignedIn();
   cleanAddress();
   const { path, params } = route();
@@ -192,6 +222,7 @@ function navigated() {
     showMiddle(root.querySelector('.pane'));
   } else if ((!store || store.visitor) && saved) {
     store?.stop();
+    saveSession(saved);
     enter(saved);
   } else {
     store?.stop();
@@ -217,7 +248,11 @@ loadMarkdown(); // The demo is one script, which its service worker keeps.
 loadConfig().then((loaded) => {
   config = loaded;
   window.addEventListener('popstate', navigated);
-  window.addEventListener('storage', () => store && hasEnded(session) && signOut());
+  window.addEventListener('storage', followSignOuts);
+  // A page that was frozen, or kept for the Back button, may have missed that event.
+  window.addEventListener('pageshow', followSignOuts);
+  document.addEventListener('resume', followSignOuts);
+  removeTraces();
   resume();
   navigated();
 }, () => root.replaceChildren(h('p', { class: 'note error' }, t('httpDown', { url: location.host }))));

@@ -29,13 +29,18 @@ function whyOutside(c: Chat, reason: number): string {
 export function whyLocked(store: Store, c: Chat): string {
   const group = c.room ?? c.group;
   if (endText(store.link)) return endText(store.link);
-  if (c.type === PERSON) return store.directory.blocked.has(c.id) ? t('youBlocked') : '';
+  if (c.type === PERSON && store.directory.blocked.has(c.id)) return t('youBlocked');
+  if (c.type === PERSON) return c.maySend === false ? t('cannotWrite') : '';
   if (c.left !== undefined) return whyOutside(c, c.left);
   if (store.visitor) return t('anonymous');
   if (c.outside) return store.api.joinGroup ? '' : t('notMember'); // Where anybody can join, a message can wait for that.
   if (!group) return '';
   if (muteText(c)) return muteText(c);
   return group.who_sends === 'admins' && rank(group.role) < rank('admin') ? t(c.type === ROOM ? 'adminsOnlyRoom' : 'adminsOnly') : '';
+}
+
+export function canWrite(store: Store, c: Chat): boolean {
+  return !whyLocked(store, c) && !store.directory.isUndecided(c);
 }
 
 function lockView(store: Store, c: Chat, onSignIn: () => void): View {
@@ -73,16 +78,19 @@ export function composer(store: Store, c: Chat, onSignIn: () => void): Composer 
   const replying = h('div', { class: 'row replying' }, icon('reply'), quote.node, toolButton('close', t('cancel'), () => reply()));
   const excess = h('p', { class: 'why excess', id: idIn(c, 'too-long'), role: 'alert' });
   const wait = h('p', { class: 'soft small wait', id: idIn(c, 'wait'), role: 'timer' });
-  const files = store.config.files ? attacher(store, c, () => !whyLocked(store, c), () => reply(draft.reply)) : undefined;
+  const files = store.config.files ? attacher(store, c, () => canWrite(store, c), () => reply(draft.reply)) : undefined;
   const emoji = toolButton('smile', t('emoji'), () => emojiDialog(store, emoji, insert), { class: 'tool attach', id: idIn(c, 'emoji') });
   const form = h('form', { class: 'row', onsubmit: (event: Event) => { event.preventDefault(); submit(); } },
     h('div', { class: 'entry' }, names.node, replying, files?.tray.node, excess, wait,
       h('div', { class: 'row' }, field, emoji, files?.nodes)), button);
 
-  function fit(): void {
-    draft.text = field.value;
+  function resize(): void {
     field.style.height = 'auto';
     field.style.height = `${Math.min(field.scrollHeight, HEIGHT_MAX_PX)}px`;
+  }
+  function fit(): void {
+    draft.text = field.value;
+    resize();
     setText(excess, tooLong(field.value.trim()));
     button.disabled = !sendable();
     if (store.shows(c)) store.drafts.save(c);
@@ -99,11 +107,13 @@ export function composer(store: Store, c: Chat, onSignIn: () => void): Composer 
     for (const view of [lock, names, quote, files?.tray, files?.lost]) view?.draw();
     takeBack(store.drafts.tray(c).returned.splice(0));
     store.drafts.save(c, c.type === PERSON ? '' : store.directory.profile(c.id, c.type).name);
-    form.hidden = !lock.node.hidden;
+    const [wasHidden, { placeholder }] = [form.hidden, field];
+    form.hidden = !canWrite(store, c);
     replying.hidden = !draft.reply;
     setText(wait, waitOf(c) ? t('slowWait', { s: waitOf(c) }) : '');
     button.disabled = !sendable();
     field.placeholder = files?.hasFiles() ? t('caption') : t(store.link.state === 'waiting' ? 'messageLater' : prompt);
+    if (form.hidden !== wasHidden || field.placeholder !== placeholder) resize(); // A placeholder may need more than one line.
   }
   function reply(to?: Message): void {
     draft.reply = to;

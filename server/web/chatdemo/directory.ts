@@ -64,6 +64,11 @@ export class Directory {
     return !site.staysInChat && !store.visitor && uid !== store.uid && (this.startsChats || store.conversations.has(`${PERSON}:${uid}`));
   }
 
+  /** Whether this may be a chat that the user cannot begin, and the server has not said yet. */
+  isUndecided(c: Chat): boolean {
+    return !this.startsChats && c.type === PERSON && c.maySend === undefined && !c.last && !c.messages.length;
+  }
+
   /** What is known now. Whatever the page draws is thereby kept current. */
   profile(id: string, type: number = PERSON): Profile {
     const key = `${type}:${id}`;
@@ -109,6 +114,7 @@ export class Directory {
     const thorough = !change && (c.type === PERSON || c.inspected); // A group's hints keep its profile current.
     if (thorough) void this.ask(c.id, c.type, 0);
     const read = async (): Promise<void> => {
+      if (c.type === PERSON && !this.startsChats && (!c.maySend || c.failed)) await this.readMaySend(c);
       if (thorough) await this.readBlocked();
       if (c.type === ROOM) await this.store.live.count(c);
       if (c.type !== GROUP) return;
@@ -135,6 +141,11 @@ export class Directory {
   async block(uid: string, on: boolean): Promise<void> {
     await this.store.connection.people[on ? 'block' : 'unblock']([uid]);
     await this.readBlocked();
+  }
+
+  private async readMaySend(c: Chat): Promise<void> {
+    c.maySend = await this.store.connection.maySend(c);
+    this.changed();
   }
 
   /** Returns false if the members have to be read instead. */

@@ -8,8 +8,3 @@ export function emojiDialog(store: Store, anchor: Element, onPick: (emoji: strin
     if (anchor.isConnected && !document.querySelector('dialog.picker[open]')) openPicker(anchor, onPick);
   }, () => store.emit('problem', t('notLoaded')));
 }
-
-/** The picker remembers which emoji were chosen, and would show them to the next user. */
-export function forgetEmoji(): void {
-  for (const locale of ['en', 'zh']) globalThis.indexedDB?.deleteDatabase(`emoji-picker-element-${locale}`);
-}

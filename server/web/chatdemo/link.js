@@ -45,8 +45,7 @@ export function linkLine(store, onSignInAgain, waiting = 'waiting') {
   const draw = () => {
     const { state } = store.link;
     line.dataset.state = state;
-    line.classList.toggle('refused', Boolean(store.link.reason || store.link.text));
-    line.title = text.textContent = textOf(store.link, deadline, waiting);
+    text.textContent = textOf(store.link, deadline, waiting);
     again.hidden = !['waiting', 'kicked', 'failed'].includes(state);
     again.textContent = state === 'waiting' ? t('retryNow') : t('signInAgain');
   };

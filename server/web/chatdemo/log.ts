@@ -1,5 +1,6 @@
 // The scrolling list of a chat's timeline. It keeps the reader's place, asks for pages, and has the adapter mark what is on the screen.
 import { errorText } from './api.js';
+import { canWrite } from './composer.js';
 import { idIn, toolButton } from './controls.js';
 import { batched, h, icon, place, setText } from './dom.js';
 import { dayText, t } from './i18n.js';
@@ -143,7 +144,7 @@ export class Log {
   private drawNotes(): void {
     const { store, c, c: { view: { loading, hasOlder, error } } } = this;
     const edge = c.rootSeq ? (c.messages.length ? '' : t('noReplies')) : c.messages.length ? t('beginning')
-      : c.id === store.robot || c.left !== undefined ? '' : t(store.visitor ? 'noMessages' : 'empty');
+      : c.id === store.robot || c.left !== undefined ? '' : t(canWrite(store, c) ? 'empty' : 'noMessages');
     setText(this.head, c.outside ? t('noAccess') : loading === 'older' ? t('older') : !c.loaded || hasOlder ? '' : edge);
     setText(this.retry, error ? t('loadFailed', { why: errorText(error) }) : '');
     this.retry.hidden = !error || Boolean(c.outside) || c.left !== undefined || store.link.state !== 'online';

@@ -25,7 +25,7 @@ function bodyOf(store, m) {
   if (text === null) return [t('unsupported')];
   if (m.kind === 'system') return [text];
   const mark = (words) => marked(store, words, m.mention);
-  const fragment = !m.imported && formatted(text, mark);
+  const fragment = formatted(m, text, mark);
   return fragment ? [h('div', { class: 'markdown' }, fragment)] : mark(text);
 }
 
@@ -79,7 +79,7 @@ export function textView(store, c, m) {
 function failure(store, c, m) {
   const button = (call, action) => h('button', { class: 'link', type: 'button', onclick: () => store.connection[call](m) }, t(action));
   let why = reasonText(m.reason);
-  if (c.type === PERSON && UNWANTED.includes(m.reason)) why = t('unwanted');
+  if (c.type === PERSON && c.maySend !== false && UNWANTED.includes(m.reason)) why = t('unwanted');
   else if (m.reason === MUTED && muteText(c)) why = t('mutedHere');
   else if (!m.reason && (m.picture || m.attachment)) why = t('notUploaded');
   else if (!m.reason) why = t('captionAlone');
@@ -139,7 +139,7 @@ export function messageRow(store, c, m, onOpen) {
       receipt.title = readers.map((uid) => nameOf(store, uid)).join(', ');
       setText(receipt, readers.length ? t('readBy', { n: readers.length }) : '');
       const now = stateOf(c, m);
-      const shown = now === 'failed' ? `${now} ${m.reason} ${muteText(c)}` : now; // The page may learn of a mute after the refusal.
+      const shown = now === 'failed' ? `${now} ${m.reason} ${muteText(c)} ${c.maySend}` : now; // The page may learn the cause after the refusal.
       if (drawn === shown) return;
       drawn = shown;
       node.dataset.state = now;

@@ -168,6 +168,11 @@ export interface Chat {
   inspected?: boolean;
   /** The user may not read this group. */
   outside?: boolean;
+  /** Whether the server takes the user's messages in this direct chat. It is asked only where users cannot begin chats. */
+  maySend?: boolean;
+  last?: Message | null;
+  /** A message of the user's has not been sent. */
+  failed?: boolean;
   room?: RoomStatus;
   /** The reason code with which the room has refused or removed the user. */
   left?: number;

@@ -78,7 +78,7 @@ export function picker(store: Store, present: string[]): View & { uids(): string
   const chosen = new Set<string>();
   const chips = h('div', { class: 'picked' });
   const field: HTMLInputElement = h('input', { id: 'chat-members', autocapitalize: 'none', autocomplete: 'off',
-    spellcheck: 'false', placeholder: t('membersHint') });
+    spellcheck: 'false', 'aria-describedby': 'members-hint' });
   const uidOf = (word: string): string => (word[0] !== '@' && named(store, word).length === 1 ? named(store, word)[0] : word.replace(/^@/, ''));
   const typed = (): string[] => field.value.split(SEPARATOR).map(uidOf).filter(Boolean);
   const entered = (first = list.first()): string[] => (first ? [first] : typed());
@@ -102,7 +102,7 @@ export function picker(store: Store, present: string[]): View & { uids(): string
     add(entered());
   });
   return {
-    node: h('div', null, h('label', { for: field.id }, t('members')), chips, field, list.node),
+    node: h('div', null, h('label', { for: field.id }, t('members')), chips, field, h('p', { class: 'hint', id: 'members-hint' }, t('membersHint')), list.node),
     draw,
     uids: () => [...new Set([...chosen, ...entered()])].filter((uid) => !present.includes(uid)),
   };

@@ -1,7 +1,7 @@
 // Pictures, players and files in messages. The adapter loads each when it comes near the screen.
 import { toolButton } from './controls.js';
 import { h, icon, modal, setText } from './dom.js';
-import { t } from './i18n.js';
+import { numberText, t } from './i18n.js';
 import type { Attachment, Chat, Media, Message, Picture, Store, View } from './model.js';
 
 const SIDE_PX = 260;
@@ -64,14 +64,15 @@ export function progressView(m: Message): View {
     draw() {
       node.hidden = m.uploadProgress === undefined;
       bar.value = Math.floor(100 * (m.uploadProgress ?? 0));
-      setText(percent, node.hidden ? '' : `${bar.value}%`);
+      setText(percent, node.hidden ? '' : numberText(bar.value / 100, { style: 'percent' }));
     },
   };
 }
 
 export function sizeText(bytes: number): string {
-  if (bytes < 1000) return `${bytes} B`;
-  return bytes < 1e6 ? `${Math.round(bytes / 1000)} kB` : `${(bytes / 1e6).toFixed(1)} MB`;
+  if (bytes < 1000) return numberText(bytes, { style: 'unit', unit: 'byte', unitDisplay: 'long' });
+  if (bytes < 1e6) return numberText(Math.round(bytes / 1000), { style: 'unit', unit: 'kilobyte' });
+  return numberText(bytes / 1e6, { style: 'unit', unit: 'megabyte', maximumFractionDigits: 1 });
 }
 
 /** A video or a recording also has a player. That is hidden if the browser cannot play the file. */

@@ -13,7 +13,7 @@ export function summary(m: Message): string {
   if (m.recalled) return t('quoteRecalled');
   if (m.attachment) return `${t('file')} ${m.attachment.name}`;
   const text: string | null = textOf(m);
-  if (text !== null) return unformatted(text.slice(0, SUMMARY_MAX), m.imported).replace(/\s+/g, ' ');
+  if (text !== null) return unformatted(m, text.slice(0, SUMMARY_MAX)).replace(/\s+/g, ' ');
   return t(m.kind === 'picture' ? 'picture' : 'unsupported');
 }
 

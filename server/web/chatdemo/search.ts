@@ -24,12 +24,13 @@ function highlighted(text: string, query: string): (string | HTMLElement)[] {
 }
 
 function hitRow(store: Store, m: Message, query: string, onclick: () => void): HTMLElement {
+  const text: string | null = textOf(m);
   return h('li', null, h('button', { class: 'chat-row hit', type: 'button', onclick },
     h('span', { class: 'chat-text' },
       h('span', { class: 'row' }, h('span', { class: 'name', dir: 'auto' }, nameOf(store, m.channelId, m.channelType)),
         h('time', { class: 'soft small' }, agoText(m.at))),
       h('span', { class: 'hit-text', dir: 'auto' }, h('bdi', null, nameOf(store, m.from)), ': ',
-        highlighted(unformatted(textOf(m) ?? summary(m), m.imported), query)))));
+        highlighted(text === null ? summary(m) : unformatted(m, text), query)))));
 }
 
 export function searchDialog({ store, query, onOpen }: { store: Store; query: string; onOpen: OpenChat }): void {

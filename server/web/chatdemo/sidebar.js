@@ -1,5 +1,5 @@
 // Left column: who am I, the state of the link, the chats.
-import { accountDialog } from './account.js';
+import { accountDialog, hasAccountDialog } from './account.js';
 import { GROUP, PERSON, ROOM } from './api.js';
 import { toolButton } from './controls.js';
 import { batched, h, icon, setText } from './dom.js';
@@ -147,7 +147,7 @@ export function sidebar({ store, onOpen, onSignOut, footer = [] }) {
   const node = h('aside', { class: 'sidebar' },
     h('header', { class: 'me' }, myFace.node,
       h('div', { class: 'me-text' }, myName, link.line),
-      store.directory.writable && !site.hidden.includes('settings') && toolButton('sliders', t('settings'), () => accountDialog(store), { id: 'account' }),
+      hasAccountDialog(store) && toolButton('sliders', t('settings'), () => accountDialog(store), { id: 'account' }),
       site.isDemo && h('button', { class: 'tool', type: 'button', id: 'sign-out', 'aria-label': t('signOut'),
         title: t('signOut'), onclick: onSignOut }, icon('leave'))),
     h('div', { class: 'row tools' }, tools),

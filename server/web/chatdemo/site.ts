@@ -1,5 +1,5 @@
 // What the views need to know of the page around them. These are the demo's values; frame.ts sets those of <wkim-chat>.
-type Items = Pick<Storage, 'getItem' | 'setItem' | 'removeItem'>;
+import { type Items, sessionItems } from './embed/names.js';
 
 /** The channel types, as the attributes of <wkim-chat> name them. */
 export const KINDS: Record<number, string> = { 1: 'user', 2: 'group', 9: 'room' };
@@ -18,10 +18,10 @@ export const site = {
   hidden: [] as string[],
   /** By language, the addresses of further lists for the emoji picker. */
   emojiLists: {} as Record<string, string>,
-  /** It is part of the name of each database. */
+  /** It stands for the user, and is part of the name of each item and database. */
   scope: '',
   /** Holds drafts and unsent messages for as long as the tab lives. */
-  tab: (): Items => sessionStorage,
+  tab: (): Items => sessionItems(site.scope),
   /** Resolves when there is an IndexedDB, which the emoji picker needs. */
   database: async (): Promise<void> => undefined,
   /** Raises an event on <wkim-chat>. The demo has no page around it. */

@@ -22,8 +22,9 @@ export const keyOf = (id, type) => `${type}:${id}`;
 export class Store extends EventTarget {
   // robot: uid of the account that answers, '': there is none.  visitor: an anonymous viewer of one room.
   // room: a live room to list, although the server keeps no conversation for it.  cache: that of caching.js, if any.
-  // outbox: without a cache, the name of a database for unsent messages.
-  constructor(api, config, { uid, token, robot, room = '', visitor = false, cache, outbox = /** @type {string | undefined} */ (undefined) }) {
+  // outbox: without a cache, the name of a database for unsent messages.  deviceId: this browser among the user's devices.
+  constructor(api, config, { uid, token, robot, room = '', visitor = false, cache, outbox = /** @type {string | undefined} */ (undefined),
+    deviceId = /** @type {string | undefined} */ (undefined) }) {
     super();
     this.api = api;
     this.config = config;
@@ -44,7 +45,7 @@ export class Store extends EventTarget {
     this.unread = 0; // in all chats that are not muted
     if (room) this.conversation(room, ROOM);
     for (const { chat } of this.drafts.withLost()) this.conversation(chat.id, chat.type);
-    this.connection = new Link({ url: api.base, fetch: api.fetch, uid, token, visitor, cache, outbox, hideBlocked: !visitor }, {
+    this.connection = new Link({ url: api.base, fetch: api.fetch, uid, token, deviceId, visitor, cache, outbox, hideBlocked: !visitor }, {
       onState: (s) => this.linkChanged(s),
       onSynced: () => this.attempt(this.greet()),
       onConversation: (row) => this.listed(row),
@@ -109,6 +110,7 @@ export class Store extends EventTarget {
     this.emit('link');
     for (const c of [...this.recent, this.open?.openThread]) if (c?.view.cached) this.viewChanged(c);
     if (link.state !== 'online') return;
+    if (this.open && this.directory.isUndecided(this.open)) this.directory.refresh(this.open);
     for (const c of this.conversations.values()) {
       for (const [seq, m] of c.quoted) if (!m) c.quoted.delete(seq); // Its request may have failed.
     }
@@ -145,6 +147,7 @@ export class Store extends EventTarget {
     const stays = c === this.open || (!this.config.self_service && c.unread > 0);
     if (!stays || !c.mention) c.mention = mention > c.mentionSeen ? mention : 0;
     if (c === this.open && c.type === GROUP && removed !== Boolean(c.outside)) this.directory.refresh(c);
+    if (c === this.open && c.maySend === false && last) this.directory.refresh(c); // The back-end may have begun the chat.
     c.removed = removed;
     if (removed && c !== this.open && !c.failed) this.conversations.delete(c.key);
     if (c === this.open && last?.seq && last.seq === c.seen && !c.mention && !document.hidden) c.unread = 0; // The server hears of it shortly.
@@ -297,7 +300,8 @@ export class Store extends EventTarget {
     this.updates.stop();
     if (this.open?.type === ROOM) this.live.leave(this.open);
     if (this.open) this.open.target = undefined;
-    if (this.open?.removed && !this.open.failed) this.conversations.delete(this.open.key);
+    const isUnlisted = this.open?.removed || (this.open?.maySend === false && !this.open.last);
+    if (isUnlisted && !this.open.failed) this.conversations.delete(this.open.key);
     this.open = null;
     this.emit('list');
   }

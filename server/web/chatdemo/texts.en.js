@@ -125,6 +125,9 @@ export const TEXTS = {
   httpError: 'The server does not accept the connection now.', noNetwork: 'There is no connection.',
   notAccepted: 'The server has not accepted this.', notOffered: 'This is not available here.', wentWrong: 'That did not work. Try again.',
   membersLater: 'You can also add nobody now, and invite people with a link.', groupLink: 'Details', mutedHere: 'an admin has muted you',
+  cannotWrite: 'You cannot write in this chat.', yourDevices: 'Your devices', thisDevice: 'This device',
+  deviceApp: 'Mobile app', deviceWeb: 'Browser', devicePc: 'Computer', deviceOther: 'Device', signedInAt: 'Signed in: {time}',
+  signOutDevice: 'Sign out', signOutDeviceAbout: 'Sign out {name}? It gets no messages or notifications until you sign in there again.',
   // Why a message, a connection or a room was refused. The number is the protocol's reason code.
   reason2: 'your sign-in was not accepted', reason3: 'you are not in this group', reason4: 'you are banned from this chat',
   reason5: 'this chat does not exist', reason11: 'it is not allowed here', reason12: 'you have signed in elsewhere',

@@ -28,10 +28,10 @@ async function read(source: Source): Promise<Answer> {
     body = await source();
   }
   if (body === null) return { session: null };
-  const { uid, token } = body ?? {};
+  const { uid, token, device_id: deviceId } = body ?? {};
   const isUid = (typeof uid === 'string' && uid !== '') || Number.isSafeInteger(uid);
   if (!isUid || typeof token !== 'string' || !/^[ -~]+$/.test(token)) return failure(source, 'the answer is not {uid, token}');
-  return { session: { uid: String(uid), token } };
+  return { session: { uid: String(uid), token, deviceId: deviceId && String(deviceId) } };
 }
 
 export function inTime<T>(work: Promise<T>): Promise<T> {

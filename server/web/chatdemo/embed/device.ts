@@ -1,6 +1,6 @@
 // What the frame stores. Where the browser denies it storage, the element keeps the drafts and unsent messages in the app's tab.
 import type { Item } from './messages.js';
-import { storage } from './names.js';
+import { type Items, sessionItems, storage } from './names.js';
 
 export const mayStore = Boolean(storage('sessionStorage'));
 /** The frame's copy of what the element keeps. */
@@ -11,14 +11,8 @@ export function takeItem({ key, value }: Item): void {
   copy.set(key, value);
 }
 
-export function tabItems(scope: string, post: (item: Item) => void): Pick<Storage, 'getItem' | 'setItem' | 'removeItem'> {
-  if (mayStore) {
-    return {
-      getItem: (key) => sessionStorage.getItem(scope + key),
-      setItem: (key, value) => sessionStorage.setItem(scope + key, value),
-      removeItem: (key) => sessionStorage.removeItem(scope + key),
-    };
-  }
+export function tabItems(scope: string, post: (item: Item) => void): Items {
+  if (mayStore) return sessionItems(scope);
   const setItem = (key: string, value: string | null): void => {
     copy.set(key, value);
     post({ type: 'item', key, value });

@@ -4,6 +4,7 @@
 import { FOLDER, Frame } from './frames.js';
 import { INVITATION, type Item, type State, type ToElement, type ToFrame, type Wire } from './messages.js';
 import { scopeOf, storage } from './names.js';
+import { openedAt } from './opening.js';
 import { PROPERTIES } from './properties.js';
 import { early, LIFE, shadow, Shell } from './shell.js';
 import { isCovered, isDisplayed } from './sight.js';
@@ -258,10 +259,11 @@ class WkimChat extends Shell {
     const style = getComputedStyle(this.#probe);
     const { color, accentColor, visibility, fontFamily: font, fontSize, direction } = style;
     const properties = PROPERTIES.map((name) => [name, style.getPropertyValue(`--wkim-${name}`).trim()]).filter(([, value]) => value);
+    const invitation = location.hash.startsWith(INVITATION) ? location.hash.slice(INVITATION.length) : '';
     return { ...this.#words, user, group, room, theme, offline: this.#isOffline, color, accent: accentColor, visibility, font, fontSize, direction,
       properties: Object.fromEntries(properties), hide: hide.split(/[\s,]+/).filter(Boolean), selected, stylesheet: absolute(stylesheet),
       inviteUrl: absolute(inviteUrl).split('#')[0] || `${location.origin}/`,
-      invitation: location.hash.startsWith(INVITATION) ? location.hash.slice(INVITATION.length) : '' };
+      invitation, openedAt: invitation ? openedAt : 0 };
   }
 }
 

@@ -56,6 +56,7 @@ async function authorized(url: string, init: RequestInit): Promise<Response> {
   const [headers, used] = [new Headers(init.headers), state.session?.token];
   if (!used || store?.visitor || !headers.has('Authorization')) return fetch(url, init);
   headers.set('Authorization', `Bearer ${used}`);
+  headers.set('X-WK-Device-Id', encodeURIComponent(state.session?.deviceId ?? ''));
   const response = await fetch(url, { ...init, headers });
   if (response.ok) refusedTokens.clear();
   if (response.status !== 401 || refusedTokens.size >= REFUSALS_MAX) return response;
@@ -65,9 +66,8 @@ async function authorized(url: string, init: RequestInit): Promise<Response> {
 }
 
 // The adapter would try an unusable address for ever, and does not pass on why a token is refused.
-// A sign-out cannot empty the browser's HTTP cache, so no file may get into that.
 async function request(url: string, init: RequestInit): Promise<Response> {
-  const response = await authorized(url, url.endsWith('/file/links') ? { ...init, body: JSON.stringify({ ...JSON.parse(init.body as string), no_store: true }) } : init);
+  const response = await authorized(url, init);
   const isRoute = response.ok && url.endsWith('/route');
   const body = (isRoute || response.status === 401) && await response.clone().json().catch(() => undefined);
   if (response.status === 401) tokenRefusal = body?.msg ?? '';

@@ -18,9 +18,10 @@ const AUTH_FAIL = 2;
 const random = (): string => btoa(String.fromCharCode(...crypto.getRandomValues(new Uint8Array(32))));
 
 /** A request to the client API. Its error has the `status`, if there was a response. */
-export async function request<T>({ uid, token }: Session, path: string, body?: object): Promise<T> {
+export async function request<T>({ uid, token, deviceId = '' }: Session, path: string, body?: object): Promise<T> {
   const response = await fetch(`../${path}`, { method: body ? 'POST' : 'GET', body: JSON.stringify(body), signal: AbortSignal.timeout?.(TICK_MS),
-    headers: { Authorization: `Bearer ${token}`, 'Content-Type': 'application/json', 'X-WK-Uid': encodeURIComponent(uid), 'X-WK-Device-Flag': `${WEB}` } });
+    headers: { Authorization: `Bearer ${token}`, 'Content-Type': 'application/json', 'X-WK-Uid': encodeURIComponent(uid), 'X-WK-Device-Flag': `${WEB}`,
+      'X-WK-Device-Id': encodeURIComponent(deviceId) } });
   const answer = await response.json();
   if (!response.ok) throw Object.assign(new Error(answer.msg), { status: response.status });
   return answer;
@@ -34,8 +35,8 @@ export class Hub {
   guests?: Guests;
   readonly uid: string;
   readonly post: (message: FromService) => void;
-  /** A login from the same device replaces a dead socket on the server. */
-  readonly #device = random();
+  /** It follows the device's id and a tab character. A login with the same id replaces a dead socket on the server. */
+  readonly #id = random();
   readonly #ticks = setInterval(() => this.#tick(), TICK_MS);
   /** Each waits for the PONG to its PING. */
   readonly #pings: (() => void)[] = [];
@@ -84,7 +85,7 @@ export class Hub {
     const socket = this.socket = new WebSocket(address);
     let rest = concat();
     [this.secret, this.#isKicked, socket.binaryType] = [secret, false, 'arraybuffer'];
-    socket.onopen = () => this.send(packet(CONNECT, 0, [VERSION, WEB], field(this.#device), field(this.uid),
+    socket.onopen = () => this.send(packet(CONNECT, 0, [VERSION, WEB], field(`${this.#wish?.deviceId}\t${this.#id}`), field(this.uid),
       field(this.#token = this.#wish?.token ?? ''), number(Date.now(), 8), field(publicKey)));
     socket.onclose = () => this.#lose();
     socket.onmessage = ({ data }) => {
@@ -152,15 +153,14 @@ export class Hub {
   }
 
   async #ask<T>(path: string, body?: object): Promise<T | undefined> {
-    const { uid } = this;
-    const token = this.#wish?.token;
+    const [{ uid }, wish] = [this, this.#wish];
     try {
-      const answer = token ? await request<T>({ uid, token }, path, body) : undefined;
+      const answer = wish && await request<T>(wish, path, body);
       this.#refusals = 0;
       return answer;
     } catch (error) {
       const { status, message: why } = error as Error & { status?: number };
-      if (status === 401 && token === this.#wish?.token) this.post(++this.#refusals > REFUSALS_MAX ? { type: 'refused', uid, why } : { type: 'renew', uid });
+      if (status === 401 && wish?.token === this.#wish?.token) this.post(++this.#refusals > REFUSALS_MAX ? { type: 'refused', uid, why } : { type: 'renew', uid });
       return undefined;
     }
   }

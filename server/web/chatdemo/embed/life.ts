@@ -6,7 +6,7 @@ import type { Session } from './messages.js';
 import { service } from './servant.js';
 import { type State, STATES } from './states.js';
 import { listen, publish, type SignInNews } from './tabs.js';
-import { registry, removeTraces } from './traces.js';
+import { deviceIdOf, registry, removeTraces } from './traces.js';
 
 /** What differs between the two elements. */
 export interface View {
@@ -167,7 +167,7 @@ export class Life implements Member {
     const { known, state } = this;
     if (news.type === 'came') {
       if (news.token && known && known.uid === news.uid) {
-        [this.known, this.isConfirmed] = [{ uid: known.uid, token: news.token }, true];
+        [this.known, this.isConfirmed] = [{ uid: known.uid, token: news.token, deviceId: news.deviceId }, true];
         this.refresh();
       } else if (news.isNew && known?.uid !== news.uid && state !== 'asking' && !(state === 'failed' && !this.fault?.isTemporary)) {
         if (this.#barred === news.uid) this.#barred = undefined;
@@ -224,7 +224,7 @@ export class Life implements Member {
     const line = this.line = session && STATES[state].hasLine ? Line.of(session.uid) : undefined;
     line?.members.add(this);
     if (line !== before) before?.leave(this);
-    if (line) line.token = session?.token || line.token;
+    if (line && session?.token) line.session = session;
     this.#view.draw();
     line?.update();
     if (line?.total !== undefined) this.count(line.total);
@@ -300,6 +300,7 @@ export class Life implements Member {
       if (uid !== this.#barred) this.askSoon(Math.min(heldMs, HOLD_MS));
       return;
     }
+    if (session) session.deviceId ||= deviceIdOf(session.uid);
     const isNew = state === 'asking' || former?.uid !== uid;
     [this.known, this.#barred, this.isConfirmed] = [session, undefined, true];
     if (!uid) held.until = 0;

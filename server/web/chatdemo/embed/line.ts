@@ -4,7 +4,7 @@
 // A tab claims the connection when it knows of no holder, when the holder does not answer, or when it is visible and the holder is
 // not. Of two claims, the visible one wins, then the later term, then the older tab. A holder answers each weaker claim with its own.
 import type { Fault } from './faults.js';
-import type { Wire } from './messages.js';
+import type { Session, Wire } from './messages.js';
 import { servant, service } from './servant.js';
 import { type Claim, type LineNews, listen, publish } from './tabs.js';
 
@@ -29,7 +29,7 @@ function outranks(a: Claim, b: Claim): boolean {
 }
 
 export class Line {
-  token = '';
+  session?: Session;
   total?: number;
   readonly members = new Set<Member>();
   readonly #id = `${Date.now()}${Math.random()}`;
@@ -162,8 +162,8 @@ export class Line {
   }
 
   #tellHub(): void {
-    const wish = this.#holds && this.token
-      ? { token: this.token, isVisible: !document.hidden, isAsking: questions.size > 0,
+    const wish = this.#holds && this.session
+      ? { ...this.session, isVisible: !document.hidden, isAsking: questions.size > 0,
         expectsChat: [...this.members].some((member) => member.isAwake()) } : undefined;
     const text = JSON.stringify(wish) ?? '';
     if (text === this.#told) return;

@@ -8,6 +8,8 @@ export interface Session {
   uid: string;
   /** It is empty while the chat shows what the device has, because the app cannot be reached. */
   token: string;
+  /** The app's name for this browser, or else one that the element has made up. */
+  deviceId?: string;
 }
 
 /** The element sends all of this whenever a part changes. */
@@ -46,6 +48,8 @@ export interface State {
   inviteUrl: string;
   /** The parameters of the invitation in the page's address, if it has one. */
   invitation: string;
+  /** When the user last came to that address. It is 0 if the page has only been reloaded. */
+  openedAt: number;
 }
 
 /** A change of a draft or of the unsent messages, where the frame may store nothing itself. Null removes the item. */
@@ -86,8 +90,7 @@ export type ToElement =
 export const REFUSALS_MAX = 4;
 
 /** What a tab that holds a user's connection wants of it. */
-export interface Wish {
-  token: string;
+export interface Wish extends Session {
   isVisible: boolean;
   /** A tab is asking the app, so a new token may come. */
   isAsking: boolean;

@@ -1,5 +1,5 @@
 // What is stored is named after the other side's origin and the user, because the frame may share its origin with the app, the demo
-// and other elements. It stays until the user signs out or another user signs in.
+// and other elements. It stays until the user signs out or another user signs in. The demo names and removes its items in the same way.
 const NAME = 'wkim-chat ';
 const STORAGES = ['sessionStorage', 'localStorage'] as const;
 
@@ -17,6 +17,17 @@ export function storage(name: typeof STORAGES[number]): Storage | undefined {
   } catch {
     return undefined;
   }
+}
+
+export type Items = Pick<Storage, 'getItem' | 'setItem' | 'removeItem'>;
+
+/** What one user has in this tab. */
+export function sessionItems(scope: string): Items {
+  return {
+    getItem: (key) => sessionStorage.getItem(scope + key),
+    setItem: (key, value) => sessionStorage.setItem(scope + key, value),
+    removeItem: (key) => sessionStorage.removeItem(scope + key),
+  };
 }
 
 export function removeItemsOfOthers(origin: string, users: string[]): void {

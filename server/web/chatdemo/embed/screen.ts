@@ -21,10 +21,10 @@ interface Wanted {
   code?: string;
 }
 
-/** The app's address keeps an invitation, so the tab notes the one that the user has answered. */
-const ANSWERED = 'invitation';
+/** The app's address keeps an invitation, so the tab notes the one that the user has answered, and when they had opened it. */
+const ANSWERED = 'answered';
 
-const HIDEABLE = ['new-chat', 'search', 'settings', 'members'];
+const HIDEABLE = ['new-chat', 'search', 'settings', 'members', 'devices'];
 
 function namedChats({ user, group, room }: State): Wanted[] {
   return [{ id: user, type: PERSON }, { id: group, type: GROUP }, { id: room, type: ROOM }].filter(({ id }) => id);
@@ -41,6 +41,14 @@ function invitation(state: State): Wanted | undefined {
   const id = params.get('channel');
   const fits = namedChats(state).length === 0 || id === state.group;
   return id && fits ? { id, type: GROUP, code: params.get('code') ?? '' } : undefined;
+}
+
+/** An answer outlasts a reload, and ends when the user opens the link again. */
+function unanswered(state: State): Wanted | undefined {
+  const [answered, openedAt] = JSON.parse(site.tab().getItem(ANSWERED) ?? '[]');
+  if (answered === state.invitation && [0, openedAt].includes(state.openedAt)) return undefined;
+  if (answered) site.tab().removeItem(ANSWERED);
+  return invitation(state);
 }
 
 /** What the user sees in place of the chat, and what the developer is told. */
@@ -120,13 +128,12 @@ export class Screen {
     const { store, state, drawn: before } = this;
     if (!store || !textsOf(languageFor(state.lang))) return;
     const [named] = namedChats(state);
-    const now = this.drawn = { chats: JSON.stringify([namedChats(state), invitation(state)]), selected: named ? '' : state.selected,
+    const now = this.drawn = { chats: JSON.stringify([namedChats(state), invitation(state), state.openedAt]), selected: named ? '' : state.selected,
       words: JSON.stringify([state.lang, state.texts, state.hide]) };
     if (now.words !== before.words) warnOfUnknown(state);
     // The element reflects the user's choice into `selected`, which then names the chat that is open already.
     const isSelected = now.selected !== before.selected && now.selected !== chatName(this.shown);
-    const offered = site.tab().getItem(ANSWERED) === state.invitation ? undefined : invitation(state);
-    if (now.chats !== before.chats) this.draw(store, offered ?? named ?? selectedChat(state));
+    if (now.chats !== before.chats) this.draw(store, unanswered(state) ?? named ?? selectedChat(state));
     else if (now.words !== before.words) this.draw(store, isSelected ? selectedChat(state) : this.shown);
     else if (isSelected) this.leaveFor(store, selectedChat(state));
   }
@@ -160,7 +167,7 @@ export class Screen {
 
   /** The user opens a chat, or goes back to the list. */
   private choose(store: Store, chat?: Wanted): void {
-    if (this.shown?.code !== undefined) site.tab().setItem(ANSWERED, this.state.invitation);
+    if (this.shown?.code !== undefined) site.tab().setItem(ANSWERED, JSON.stringify([this.state.invitation, this.state.openedAt]));
     const isOther = chatName(chat) !== chatName(this.shown) || this.shown?.code !== undefined;
     this.show(store, site.staysInChat ? namedChats(this.state)[0] : chat);
     if (isOther && !site.staysInChat) site.raise('select', chatName(chat));

@@ -20,7 +20,7 @@ export type LineNews = { uid: string } & (
 
 export type SignInNews =
   /** The app has answered. Without a uid, nobody is signed in. `isNew` unless the element knew that already. */
-  | { type: 'came'; uid?: string; token?: string; isNew: boolean }
+  | { type: 'came'; uid?: string; token?: string; deviceId?: string; isNew: boolean }
   /** A sign-in has ended, by signOut() if `isFinal`. Without a uid, it is everybody's. */
   | { type: 'left'; uid?: string; isFinal: boolean };
 

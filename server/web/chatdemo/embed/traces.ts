@@ -1,7 +1,7 @@
 // Removes what the browser has of former users: their items, their databases and their push registration.
 import { FOLDER } from './frames.js';
 import type { Session } from './messages.js';
-import { removeItemsOfOthers, storage } from './names.js';
+import { removeItemsOfOthers, scopeOf, storage } from './names.js';
 import { call } from './servant.js';
 
 /** A browser has one push registration, which belongs to the user who made it last. */
@@ -21,6 +21,15 @@ export const registry = {
 };
 
 export type Registry = typeof registry;
+
+/** The name of this browser among the user's devices. It lasts until they sign out, so the next sign-in is another device. */
+export function deviceIdOf(uid: string): string {
+  try {
+    return registry.items[`${scopeOf(FOLDER.origin, uid)}device`] ??= `${Math.random()}`.slice(2);
+  } catch {
+    return `${performance.timeOrigin}`; // The storage is full, so this page is a device of its own.
+  }
+}
 
 /** Keeps only what belongs to `users`. `former` is the session that has ended, if it is known. */
 export async function removeTraces(users: () => string[], former?: Session): Promise<void> {

@@ -115,6 +115,10 @@ class Preset(Node):
         self.ok("/message/cmd/bind", **ROOM, uid="bob")
         self.send("ann", sync_once=1)
         self.assertEqual(srv.wait_for(lambda: self.ok("/message/sync", uid="bob"))[0]["channel_id"], "room")
+        self.ok("/channel", channel_id="team", channel_type=12, member_specs=[{"uid": uid, "role": "human"} for uid in ("ann", "cat")])
+        self.send("ann", "team", 12)
+        [in_team] = srv.wait_for(lambda: [body for _, body in hooks.all("msg.offline") if body["channel_id"] == "team"])
+        self.assertEqual(in_team["to_uids"], ["cat"], "an agent group never names the sender")
 
     def test_each_reader_of_an_event_sees_the_peer(self) -> None:
         self.start("wukongim3")

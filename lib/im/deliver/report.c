@@ -34,8 +34,10 @@ bool im_report_concerns(const struct im_parcel *p, wkim_slice uid)
 
 bool im_report_lists(const struct im *im, const struct im_parcel *p, wkim_slice uid)
 {
-    return im->opt.lists_sender ? !wk_slice_eq(uid, WK_LIT(WKIM_SYSTEM_UID))
-                                : im_report_concerns(p, uid);
+    /* In an agent group the list starts its users, so it never names the sender. */
+    if (im->opt.lists_sender && p->channel.channel_type != WKIM_CHANNEL_AGENT_GROUP)
+        return !wk_slice_eq(uid, WK_LIT(WKIM_SYSTEM_UID));
+    return im_report_concerns(p, uid);
 }
 
 bool im_report_counts_login(const struct im *im, const struct im_login *l)

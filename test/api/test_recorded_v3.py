@@ -24,7 +24,6 @@ from test_http_v2 import Compare, Transcript
 Json = dict[str, Any]
 
 EXPLAINED: dict[str, dict[str, Json]] = json.loads((srv.ROOT / "test/api/explained_v3.json").read_text())
-EXPLAINED = {name: steps for name, steps in EXPLAINED.items() if steps is not None}
 SECRET = "hook-secret"
 OPTIONS = {"compat": ["wukongim3", "easySdk"], "httpOpen": True, "cluster": {"nodeId": 1, "slotCount": 4}, "storage": {"sync": False},
            "external": {"tcpAddr": "im.example.com:5100", "wsAddr": "ws://im.example.com:5200"}}

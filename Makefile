@@ -102,7 +102,7 @@ load: $(B)/wkload
 
 # test/suites.txt groups the other targets.
 HELP_EVERYDAY := all deps dev run run-cluster quick check lint format install uninstall clean
-HELP_BUILDING := help help-all install-lib web examples mirror docs reference-docs wheel npm sdist deb archive dist image abi-freeze layouts-record layouts-freeze record-data release-check release
+HELP_BUILDING := help help-all install-lib web v3-data examples mirror docs reference-docs wheel npm sdist deb archive dist image abi-freeze layouts-record layouts-freeze record-data release-check release
 .PHONY: help-all
 help help-all: ## the everyday targets; help-all: every target
 	@awk -v goal=$@ -v everyday="$(HELP_EVERYDAY)" -v building="$(HELP_BUILDING)" -f test/runner/help.awk \
@@ -229,6 +229,12 @@ web: ## build the demo page and the console into build/web
 	@if command -v npm >/dev/null 2>&1; then sh server/web/build.sh build/web; \
 	elif ! $(WEB_IS_CURRENT); then rm -rf build/web; echo "web: Node.js cannot be had, going on without the demo page and the console"; fi
 
+# Optional like the pages. Any Go from 1.21 on has GOTOOLCHAIN, and fetches the release that the program needs.
+.PHONY: v3-data
+v3-data: ## build the program with which wkim-from-v3 reads the data of WuKongIM 3 (Go)
+	@if [ -n "$$(go env GOTOOLCHAIN 2>/dev/null)" ]; then sh server/tools/v3data/build.sh $(B) $(CROSS); \
+	else rm -f $(B)/from-v3-data; echo "v3-data: there is no Go 1.21 or later, going on without the reader of WuKongIM 3's data"; fi
+
 # The pages are built beside the server.
 .PHONY: dev
 DEV_DIR ?= build/dev$(if $(filter-out 1,$(NODES)),-$(NODES)-nodes)
@@ -270,6 +276,7 @@ install: deps ## install what is missing, build, install all of it (PREFIX, SYSC
 	$(call install_deps,python3) || true
 	@$(MAKE) -j$(JOBS) --no-print-directory all
 	@$(MAKE) --no-print-directory web || true
+	@$(MAKE) --no-print-directory v3-data || true
 	@$(MAKE) --no-print-directory install-lib install-server
 	@if $(PROBE) check libpq-dev 2>/dev/null; then $(MAKE) -s -j$(JOBS) --no-print-directory install-mirror; \
 	else echo "left out: wkim-mirror, which needs PostgreSQL's headers (libpq-dev in Debian). An installed copy stays as it is."; fi
@@ -308,12 +315,15 @@ install-server: server load
 	install -m 644 server/wk.yaml examples/caddy/Caddyfile examples/monitoring/alerts.yml $(AT)/share/wkim/
 	install -D -m 644 -t $(AT)/share/wkim/wkim_convert server/tools/wkim_convert/*.py
 	install -D -m 644 -t $(AT)/share/wkim/wkim_from_v3 server/tools/wkim_from_v3/*.py server/tools/wkim_from_v3/v3_keys.def
+	@if [ -f $(B)/from-v3-data ]; then install -D -m 755 -t $(AT)/libexec/wkim $(B)/from-v3-data && \
+	  install -m 644 $(B)/from-v3-data.licenses $(AT)/share/wkim/; \
+	else echo "left out: the reader of WuKongIM 3's data, which make v3-data builds with Go. An installed copy stays as it is."; fi
 	install -m 644 pkgconfig/systemd/wkim-backup.timer $(AT)/lib/systemd/system/
 	@if $(WEB_IS_CURRENT); then rm -rf $(WEB_PAGES:%=$(AT)/share/wkim/%) && cp -R $(WEB_PAGES:%=build/web/%) $(AT)/share/wkim/; \
 	else echo "left out: the demo page and the console, which make web builds with Node.js 18 or later. Installed copies stay as they are."; fi
 
 uninstall: ## remove what install put there, but the configuration
-	rm -rf $(AT)/include/wkim $(AT)/lib/cmake/wkim $(AT)/share/wkim
+	rm -rf $(AT)/include/wkim $(AT)/lib/cmake/wkim $(AT)/share/wkim $(AT)/libexec/wkim
 	rm -f $(LIBRARIES:%=$(AT)/lib/lib%.*) $(LIBRARIES:%=$(AT)/lib/pkgconfig/%.pc) $(AT)/lib/systemd/system/wkim.service $(AT)/lib/systemd/system/wkim-user.service $(AT)/bin/wkim-server $(AT)/bin/wkload
 	rm -f $(AT)/bin/wkim-setup $(AT)/bin/wkim-from-v3 $(AT)/bin/wkim-convert $(AT)/bin/wkim-compare $(AT)/bin/wkim-capacity $(AT)/bin/wkim-backup $(AT)/lib/systemd/system/wkim-backup.service $(AT)/lib/systemd/system/wkim-backup.timer
 	@[ -n "$(DESTDIR)" ] || [ "$$(id -u)" != 0 ] || ldconfig
@@ -327,7 +337,7 @@ wheel: deps ## Python package with all libraries in it (build/wheels)
 .PHONY: deb release reproducible
 deb: deps ## Debian packages of library, headers and server (build/deb; CROSS=arm64)
 	$(call install_deps,dpkg-dev)
-	@$(MAKE) -j$(JOBS) --no-print-directory all web
+	@$(MAKE) -j$(JOBS) --no-print-directory all web v3-data
 	@$(PACKAGING) sh pkgconfig/deb.sh $(VERSION) $(CROSS)
 
 release: ## all packages of HEAD with signed checksums (build/release; KEY=id of a GnuPG key)

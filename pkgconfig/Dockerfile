@@ -12,11 +12,12 @@ RUN mirror=${APT_MIRROR%/} && if [ -n "$mirror" ]; then \
     fi
 
 FROM base AS build
-RUN apt-get update --error-on=any && apt-get install -y --no-install-recommends make
+RUN apt-get update --error-on=any && apt-get install -y --no-install-recommends make ca-certificates golang-go
 COPY . /src
 # A checkout that is older than its .gitattributes can still have CRLF.
 RUN grep -rIlZ "$(printf '\r')$" /src | xargs -0r sed -i 's/\r$//'
 ARG NPM_REGISTRY=
+ARG GOPROXY=
 RUN env ${NPM_REGISTRY:+npm_config_registry=$NPM_REGISTRY} make -C /src deb
 
 FROM base

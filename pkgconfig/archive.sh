@@ -49,6 +49,10 @@ for unit in pkgconfig/systemd/*; do
 done
 install -D -m 644 -t "$tree/share/wkim/wkim_convert" server/tools/wkim_convert/*.py
 install -D -m 644 -t "$tree/share/wkim/wkim_from_v3" server/tools/wkim_from_v3/*.py server/tools/wkim_from_v3/v3_keys.def
+if [ -f "$build/from-v3-data" ]; then
+    install -D -m 755 -t "$tree/libexec/wkim" "$build/from-v3-data"
+    cp "$build/from-v3-data.licenses" "$tree/licenses/"
+fi
 cp -R build/web/console build/web/chatdemo server/wk.yaml "$tree/share/wkim/"
 cp CHANGELOG.md "$tree/"
 tar -C "$build/archive" --sort=name --owner=0 --group=0 --numeric-owner --mode=u=rwX,go=rX,g-s \

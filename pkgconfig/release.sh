@@ -14,6 +14,7 @@ build() {
     git -C "$source" checkout -q --detach "$commit"
     CFLAGS="${CFLAGS:-} -ffile-prefix-map=$source=." CXXFLAGS="${CXXFLAGS:-} -ffile-prefix-map=$source=." \
         make -s -C "$source" deb archive wheel dist
+    [ -f "$source/build/from-v3-data" ] || { echo "release: the packages need Go" >&2 && exit 1; }
     mkdir "$1"
     mv "$source"/build/deb/*.deb "$source"/build/wheels/*.whl "$source"/build/archive/* "$source"/build/*.tar.gz "$1"
     rm -rf "$source"

@@ -1,6 +1,6 @@
 .PHONY: archive
 archive: deps ## the server with all its libraries, for any Linux (build/archive; CROSS=arm64)
-	@$(MAKE) -j$(JOBS) --no-print-directory server $(B)/launcher web
+	@$(MAKE) -j$(JOBS) --no-print-directory server $(B)/launcher web v3-data
 	@$(PACKAGING) sh pkgconfig/archive.sh $(B) $(VERSION)
 
 $(B)/launcher: pkgconfig/launcher.c

@@ -9,7 +9,7 @@
 
 # ---- general ----------------------------------------------------------------------------------
 #mode: debug                      # debug, release, bench, test; log level and /docs depend on it
-#compat: [wukongim2]              # for programs that were written for WuKongIM (docs/operations/migration.md)
+#compat: [wukongim2]              # for programs that were written for WuKongIM (docs/operations/dialects.md)
 #rootDir: /var/lib/wukongim       # default: $HOME/wukongim
 #dataDir: /var/lib/wukongim/data  # default: <rootDir>/data
 #tokenAuthOn: true                # false: anybody signs in as anybody, without a token of POST /user/token

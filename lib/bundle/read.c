@@ -74,8 +74,8 @@ static int read_manifest(struct wk_bundle *b, wkim_error *err)
         json_unpack_ex(b->manifest, &why, 0, "{ss sI}", "format", &format, "version", &version))
         return wk_fail(err, WKIM_ECORRUPT, "%s/" WK_BUNDLE_MANIFEST ": %.100s", b->path, why.text);
     if (strcmp(format, "wkdb-import-bundle") == 0)
-        return wk_fail(err, WKIM_EVERSION, "%s is a \"%s\" of WuKongIM 3: convert it with "
-                       "wkim-from-v3 data", b->path, format);
+        return wk_fail(err, WKIM_EVERSION, "%s is a \"%s\" of WuKongIM 3: convert the nodes' data "
+                       "folders instead, with wkim-from-v3 data", b->path, format);
     if (strcmp(format, WK_BUNDLE_FORMAT) != 0 || version != WK_BUNDLE_VERSION)
         return wk_fail(err, WKIM_EVERSION, "%s is \"%.30s\" version %lld; this program reads \""
                        WK_BUNDLE_FORMAT "\" version %d", b->path, format, (long long)version,

@@ -1,7 +1,7 @@
 #!/usr/bin/env python3
 """Compares what WuKongIM 2 or 3 and libwkim show the same users: their conversations and histories.
 
-It only reads. Run it after an import, while neither server takes messages. See docs/operations/migration.md.
+It only reads. Run it after an import, while neither server takes messages. See docs/operations/compare.md.
 A server's managerToken goes into the environment variable WKIM_OLD_TOKEN or WKIM_NEW_TOKEN.
 
 Exit status: 0 no differences, 1 differences, 2 the comparison is incomplete."""
@@ -15,7 +15,6 @@ import itertools
 import json
 import os
 import random
-import sqlite3
 import sys
 import threading
 import time
@@ -29,19 +28,22 @@ from urllib.parse import urlencode, urlsplit
 
 Row = dict[str, Any]
 Channel = tuple[str, int]
+Pair = tuple[int, Row | None, Row | None]  # a sequence number, with the old and the new message
 
-PERSON = 1
+PERSON, GROUP, AGENT_GROUP, THREAD = 1, 2, 12, 13
 SYSTEM_UID = "____system"
-LEGACY_NUMBER = "wk3-legacy-"  # with its id: what later builds of version 3 show for a message without a client_msg_no
+LEGACY_NUMBER = "wk3-legacy-"  # with its id: what version 3 shows for a message without a client_msg_no
 V2_SYNC_MAX = 1000  # the default of conversation.userMaxCount
 COMMANDS = "____cmd"  # version 3 can list a command channel as a chat, and the end of its id as a user
-PAGE = 200  # the most conversations that version 3 lists at once
+PAGE = 200  # the most conversations, or threads, that version 3 lists at once
 SAMPLED_USERS, SAMPLED_MESSAGES = 100, 100
 SAMPLED_ROWS = 20_000  # of a server's lists, to draw the users from
 PAUSES = 0.2, 1, 3  # seconds before a request is repeated
 
-MESSAGE_FIELDS = "message_id", "from_uid", "client_msg_no", "payload", "timestamp", "stream_data"
-V2_MESSAGE_FIELDS = "header", "setting", "topic", "expire"  # version 3 does not export these
+MESSAGE_FIELDS = "message_id", "from_uid", "client_msg_no", "payload", "timestamp", "stream_data", "header", "setting", "topic", "expire"
+V3_MESSAGE_FIELDS = "version", "updated_at_ms", "end", "end_reason", "error", "event_meta", "agent_routing"
+LANE_FIELDS = "status", "snapshot", "end_reason", "error"
+MEMBER_FIELDS = "actor_kind", "wake_mode", "read_only"
 
 
 class Failure(Exception):
@@ -87,6 +89,7 @@ class Server:
         if token := os.environ.get(self.variable, "").strip():
             self.headers["token"] = token
         self.local = threading.local()
+        self.reading: Row = {}  # further fields of a request for a history
 
     def exchange(self, path: str, body: Row | None) -> tuple[int, bytes]:
         if not hasattr(self.local, "connection"):
@@ -162,24 +165,38 @@ class Server:
     def v3_conversations(self, uid: str) -> dict[Channel, Row]:
         rows, request = [], {"uid": uid, "limit": PAGE}
         while True:
-            answer = page = self.call("/conversation/list", request, patient=True)
-            rows += answer["conversations"]
-            for pause in PAUSES:
-                if answer.get("unresolved"):  # only builds before v3.0.0-beta.16 have it
-                    time.sleep(pause)
-                    answer = self.call("/conversation/retry", {"uid": uid, "channels": answer["unresolved"]}, patient=True)
-                    rows += answer["conversations"]
-            if answer.get("unresolved"):
-                raise Refusal(f"{self.name} cannot read {len(answer['unresolved'])} of the conversations", 400)
+            page = self.call("/conversation/list", request, patient=True)
+            rows += page["conversations"]
             if page["done"]:
                 break
             request["cursor"] = page["next_cursor"]
         return {channel_of(row): {**row, "last_msg_seq": (row["last_message"] or {}).get("message_seq", 0)} for row in rows}
 
+    def threads(self, uid: str, channel: Channel, roots: list[str]) -> dict[str, Row]:
+        """The summaries of those messages that have replies, by the message's id."""
+        request = {"login_uid": uid, "channel_id": channel[0], "channel_type": channel[1], "root_message_ids": roots}
+        return {row["root_message_id"]: row for row in self.call("/channel/thread/summaries", request, patient=True)["summaries"]}
+
+    def user_facts(self, uid: str) -> Row:
+        return {"send_ban": self.call("/user/send_ban?" + urlencode({"uid": uid}), patient=True)["data"]["send_ban"]}
+
+    def group_facts(self, channel: Channel) -> Row:
+        """What version 3's API tells of a group beside its messages, with a name for each fact."""
+        query = urlencode({"channel_id": channel[0], "channel_type": channel[1]})
+        facts = {"send_ban": self.call(f"/channel/send_ban?{query}", patient=True)["data"]["send_ban"]}
+        allowed = self.call(f"/channel/whitelist?{query}", patient=True) or []
+        facts |= {f"{quoted(row['uid'])} on the allow list": True for row in allowed}
+        cursor, has_more = "", channel[1] == AGENT_GROUP
+        while has_more:
+            page = self.call(f"/channel/members?{query}&" + urlencode({"limit": PAGE, "cursor": cursor}), patient=True)
+            facts |= page["agent_group_policy"]
+            facts |= {f"member {quoted(row['uid'])}": [row[name] for name in MEMBER_FIELDS] for row in page["members"]}
+            cursor, has_more = page.get("next_cursor", ""), page["has_more"]
+        return facts
+
     def history(self, uid: str, channel: Channel, start: int, limit: int, patient: bool) -> Iterator[Row]:
-        request = {"login_uid": uid, "channel_id": channel[0], "channel_type": channel[1], "limit": limit,
-                   "enforce": False}
-        request |= {"pull_mode": 1, "event_summary_mode": "full"}
+        request = {"login_uid": uid, "channel_id": channel[0], "channel_type": channel[1], "limit": limit}
+        request |= {"pull_mode": 1, "event_summary_mode": "full", **self.reading}
         while True:
             page = self.call("/channel/messagesync", {**request, "start_message_seq": start}, patient)
             messages = page["messages"] or []
@@ -216,17 +233,28 @@ class Span(NamedTuple):
 
 
 def differs(name: str, old: Any, new: Any) -> bool:
-    """Version 3 can leave the time of a message blank, and version 2 its flags. Both name the system account or not."""
-    if (name == "timestamp" and not old) or (name == "header" and not any(old.values())):
-        return False
+    """Both servers name the system account or not."""
     blank = (None, "", 0, SYSTEM_UID) if name == "from_uid" else (None, "", 0)
     return bool(old != new) and not (old in blank and new in blank)
 
 
 def field_of(message: Row, name: str) -> Any:
-    """A field of a message, without the number that version 3 makes up for one that has none."""
-    made_up = name == "client_msg_no" and message.get(name) == f"{LEGACY_NUMBER}{message.get('message_id')}"
-    return "" if made_up else message.get(name)
+    """A field of a message, without the number that version 3 makes up for one that has none, and without counters."""
+    value = message.get(name)
+    if name == "client_msg_no" and value == f"{LEGACY_NUMBER}{message.get('message_id')}":
+        return ""
+    if name == "version":
+        return int(value or 0)
+    if name == "event_meta" and value:
+        lanes = {lane["event_key"]: [lane.get(part) or None for part in LANE_FIELDS] for lane in value.get("events") or []}
+        return lanes, [value.get(part) or None for part in ("completed", "finish_wake_uids", "finish_wake_all")]
+    return value
+
+
+def changed_facts(old: Row, new: Row) -> Iterator[str]:
+    for name in sorted(old.keys() | new.keys()):
+        if old.get(name) != new.get(name):
+            yield f"{name} was {quoted(old.get(name, False))} and is {quoted(new.get(name, False))}"
 
 
 def has_expired(message: Row) -> bool:
@@ -234,7 +262,7 @@ def has_expired(message: Row) -> bool:
     return bool(message.get("expire") and message.get("timestamp") and message["timestamp"] + message["expire"] <= time.time())
 
 
-def paired(old: Iterable[Row], new: Iterable[Row]) -> Iterator[tuple[int, Row | None, Row | None]]:
+def paired(old: Iterable[Row], new: Iterable[Row]) -> Iterator[Pair]:
     """Joins two ascending histories by sequence number, without holding either in memory."""
     tagged = heapq.merge(
         ((row["message_seq"], "old", row) for row in old),
@@ -246,46 +274,6 @@ def paired(old: Iterable[Row], new: Iterable[Row]) -> Iterator[tuple[int, Row | 
         yield seq, sides.get("old"), sides.get("new")
 
 
-def memberships_in(export: Path) -> Iterator[Row]:
-    """Version 3 has one of these rows for each conversation of each user."""
-    if not (export / "manifest.json").exists():
-        raise Failure(f"{export} is not an export of WuKongIM 3")
-    manifest = json.loads((export / "manifest.json").read_bytes())
-    for entry in manifest["files"]:
-        if entry.get("kind") == "meta.user_channel_memberships":
-            with (export / entry["path"]).open("rb") as rows:
-                yield from map(json.loads, rows)
-
-
-class ExportedConversations:
-    """The positions in the exports of a version 3 cluster, indexed in a temporary file.
-
-    Such a cluster stores that a message is committed only with the next one. After a restart it therefore hides the
-    newest messages of each chat, and the whole conversation if the user could see no others. The exports tell such a
-    conversation from one that the user had deleted or left."""
-
-    def __init__(self, exports: list[Path], progress: Progress) -> None:
-        self.lock = threading.Lock()
-        self.db = sqlite3.connect("", check_same_thread=False)
-        self.db.execute("CREATE TABLE chats (uid, channel, type, updated, removed, read_seq, deleted_to_seq)")
-        for count, row in enumerate(itertools.chain.from_iterable(map(memberships_in, exports)), 1):
-            positions = (row.get(name, 0) for name in ("updated_at_ms", "tombstone", "read_seq", "deleted_to_seq"))
-            self.db.execute("INSERT INTO chats VALUES (?, ?, ?, ?, ?, ?, ?)", (row["uid"], *channel_of(row), *positions))
-            progress.show(f"exported conversations read: {count}")
-        self.db.execute("CREATE INDEX by_chat ON chats (uid, channel, type)")
-
-    def find(self, uid: str, channel: Channel) -> Row | None:
-        """Returns the newest replica's row as a conversation that shows no messages."""
-        name, kind = channel
-        ids = (f"{uid}@{name}", f"{name}@{uid}") if kind == PERSON else (name, name)
-        query = "SELECT removed, read_seq, deleted_to_seq FROM chats WHERE uid = ? AND channel IN (?, ?) AND type = ?"
-        with self.lock:
-            row = self.db.execute(query + " ORDER BY updated DESC", (uid, *ids, kind)).fetchone()
-        if row is None or row[0]:
-            return None
-        return {"read_seq": row[1], "deleted_to_seq": row[2], "last_msg_seq": 0, "unread": 0}
-
-
 class Comparison:
     def __init__(self, old: Server, new: Server, everything: bool) -> None:
         self.old, self.new, self.everything = old, new, everything
@@ -295,13 +283,12 @@ class Comparison:
             raise Failure(f"{old.url.netloc} is not the HTTP API of WuKongIM 2 or 3")
         if not (new.has_route("/conversation/list", probe) and new.has_route("/cluster/users?limit=1")):
             raise Failure(f"{new.url.netloc} is not the HTTP API of libwkim. Name the old server first")
-        self.fields = MESSAGE_FIELDS + (V2_MESSAGE_FIELDS if self.version == 2 else ())
+        if self.version == 2:  # It shows anybody the whole history, while version 3 shows what the user may see.
+            new.reading = {"enforce": False}
+        self.fields = MESSAGE_FIELDS + (V3_MESSAGE_FIELDS if self.version == 3 else ())
         # The first number from which each history is compared. A race between threads only repeats work.
         self.compared_from: dict[tuple[object, int], int] = {}
-        self.exported: ExportedConversations | None = None  # only if the old server is a cluster of version 3
-
-    def hides_newest(self, old: Row, new: Row | None) -> bool:
-        return bool(self.exported and new and new["last_msg_seq"] > old["last_msg_seq"])
+        self.compared_groups: set[Channel] = set()
 
     def v2_conversations(self, uid: str) -> tuple[dict[Channel, Row], dict[Channel, Row]]:
         """A sync stops at conversation.userMaxCount, on each server with other chats. The rest are then read by name."""
@@ -324,6 +311,8 @@ class Comparison:
                 old, new = self.v2_conversations(uid)
             else:
                 old, new = self.old.v3_conversations(uid), self.new.v3_conversations(uid)
+                facts = changed_facts(self.old.user_facts(uid), self.new.user_facts(uid))
+                result.differences += (f"user {quoted(uid)}: {text}" for text in facts)
         except Refusal as refusal:
             result.unchecked.append(f"user {quoted(uid)}: {refusal}")
             return result
@@ -340,8 +329,6 @@ class Comparison:
         return result
 
     def conversation(self, uid: str, channel: Channel, old: Row | None, new: Row | None, counts: Counter[str]) -> Iterator[str]:
-        if old is None and self.exported and new and new["last_msg_seq"]:
-            old = self.exported.find(uid, channel)
         if old is None:
             yield "the conversation is only on the new server"
             return
@@ -353,10 +340,10 @@ class Comparison:
             names = list((self.v2_fields if self.version == 2 else self.v3_fields)(uid, channel, old, new))
             counts["fewer_unread"] += "unread" in names and new["unread"] < old["unread"]
             yield from (f"{name} was {old[name]} and is {new[name]}" for name in names if old[name] != new[name])
-        hidden = self.hides_newest(old, new)
-        counts["hidden"] += hidden
-        if old["last_msg_seq"] or not hidden:
-            yield from self.history(uid, channel, old, hidden, counts)
+            if self.version == 3 and channel[1] != PERSON and channel not in self.compared_groups:
+                self.compared_groups.add(channel)
+                yield from changed_facts(self.old.group_facts(channel), self.new.group_facts(channel))
+        yield from self.history(uid, channel, old["last_msg_seq"], counts)
 
     def is_disbanded(self, uid: str, channel: Channel) -> bool:
         """A cluster of version 3 can go on listing a disbanded group, but refuses its history."""
@@ -370,39 +357,24 @@ class Comparison:
         """libwkim lists no conversation whose messages have all expired."""
         if self.version != 2 or not has_expired(old["recents"][0]):
             return False
-        return all(map(has_expired, self.old_history(uid, channel, old, 1, PAGE)))
+        return all(map(has_expired, self.old_history(uid, channel, 1, PAGE)))
 
     def v2_fields(self, uid: str, channel: Channel, old: Row, new: Row) -> Iterator[str]:
         """Version 2 counts expired messages as unread, and as the last one."""
         yield "readed_to_msg_seq"
         for name, after in ("last_msg_seq", new["last_msg_seq"]), ("unread", old["readed_to_msg_seq"]):
             surplus = old[name] - new[name]
-            if surplus < 0 or (surplus and surplus != sum(map(has_expired, self.old_history(uid, channel, old, after + 1, PAGE)))):
+            if surplus < 0 or (surplus and surplus != sum(map(has_expired, self.old_history(uid, channel, after + 1, PAGE)))):
                 yield name
 
     def v3_fields(self, uid: str, channel: Channel, old: Row, new: Row) -> Iterator[str]:
-        """Our read_seq may be higher, as it includes own messages. Version 3's unread also counts its hidden markers."""
-        hidden = self.hides_newest(old, new)
-        yield from ("deleted_to_seq",) if hidden else ("last_msg_seq", "deleted_to_seq")
+        """Our read_seq may be higher, as it includes what the user cannot see."""
+        yield from ("last_msg_seq", "deleted_to_seq", "unread")
         if new["read_seq"] < old["read_seq"]:
             yield "read_seq"
-        if old["unread"] != new["unread"]:
-            unread, start = 0, old["read_seq"] + 1
-            shown = self.old_history(uid, channel, old, start, PAGE) if old["last_msg_seq"] else ()
-            newest = self.new_history(uid, channel, max(start, old["last_msg_seq"] + 1), PAGE) if hidden else ()
-            for message in itertools.chain(shown, newest):
-                unread = 0 if message["from_uid"] == uid else unread + 1
-            if unread != new["unread"]:
-                yield "unread"
 
-    def old_history(self, uid: str, channel: Channel, conversation: Row, start: int, limit: int) -> Iterator[Row]:
-        """A cluster of version 3 can show the newest message only in the conversation."""
-        seen = start - 1
-        for message in self.old.history(uid, channel, start, limit, patient=True):
-            seen = message["message_seq"]
-            yield message
-        if self.version == 3 and conversation["last_msg_seq"] > seen:
-            yield conversation["last_message"]
+    def old_history(self, uid: str, channel: Channel, start: int, limit: int) -> Iterator[Row]:
+        return self.old.history(uid, channel, start, limit, patient=True)
 
     def new_history(self, uid: str, channel: Channel, start: int, limit: int) -> Iterator[Row]:
         """A user who is refused sees no messages, and that is reported as the difference."""
@@ -411,17 +383,13 @@ class Comparison:
         except Refusal:
             return
 
-    def history(self, uid: str, channel: Channel, conversation: Row, hidden: bool, counts: Counter[str]) -> Iterator[str]:
+    def history(self, uid: str, channel: Channel, last: int, counts: Counter[str]) -> Iterator[str]:
         """A shared history is read once. For its other members, it is enough that it begins at the same message."""
-        start = 1 if self.everything else max(conversation["last_msg_seq"] - SAMPLED_MESSAGES + 1, 1)
+        start = 1 if self.everything else max(last - SAMPLED_MESSAGES + 1, 1)
         key = (frozenset((uid, channel[0])) if channel[1] == PERSON else channel[0]), channel[1]
 
-        def pairs(limit: int) -> Iterator[tuple[int, Row | None, Row | None]]:
-            old = self.old_history(uid, channel, conversation, start, limit)
-            new = self.new_history(uid, channel, start, limit)
-            if hidden:
-                new = itertools.takewhile(lambda message: message["message_seq"] <= conversation["last_msg_seq"], new)
-            return paired(old, new)
+        def pairs(limit: int) -> Iterator[Pair]:
+            return paired(self.old_history(uid, channel, start, limit), self.new_history(uid, channel, start, limit))
 
         only_first = key in self.compared_from
         messages = pairs(2 if only_first else PAGE)  # `paired` looks one message ahead
@@ -431,35 +399,63 @@ class Comparison:
         seq, old, new = first
         if seq < self.compared_from.get(key, seq + 1):
             self.compared_from[key] = seq
-            yield from self.messages(pairs(PAGE) if only_first else itertools.chain([first], messages), counts)
+            yield from self.messages(uid, channel, pairs(PAGE) if only_first else itertools.chain([first], messages), counts)
         elif not (old and new) and not has_expired(old or new or {}):
             yield f"the history begins with message {seq} only on the {'old' if old else 'new'} server"
 
-    def messages(self, pairs: Iterable[tuple[int, Row | None, Row | None]], counts: Counter[str]) -> Iterator[str]:
+    def messages(self, uid: str, channel: Channel, pairs: Iterable[Pair], counts: Counter[str]) -> Iterator[str]:
         found: dict[str, Span] = defaultdict(Span)
+        has_threads = self.version == 3 and channel[1] in (PERSON, GROUP, AGENT_GROUP)
+        roots: dict[str, int] = {}
         for seq, old, new in pairs:
             if has_expired(old or new or {}):
                 continue
             counts["messages"] += 1
-            if old is None or new is None:
-                kinds = ["only on the new server" if old is None else "missing"]
-            else:
-                kinds = [f"another {name}" for name in self.fields if differs(name, field_of(old, name), field_of(new, name))]
-            for kind in kinds:
+            for kind in self.differences(old, new):
                 found[kind] = found[kind].including(seq)
-        return (f"{span}: {kind}" for kind, span in found.items())
+            if has_threads and old and new:
+                roots[str(old["message_id"])] = seq
+            if len(roots) == PAGE:
+                yield from self.threads(uid, channel, roots, counts)
+                roots = {}
+        if roots:
+            yield from self.threads(uid, channel, roots, counts)
+        yield from (f"{span}: {kind}" for kind, span in found.items())
+
+    def differences(self, old: Row | None, new: Row | None) -> list[str]:
+        if old is None or new is None:
+            return ["only on the new server" if old is None else "missing"]
+        # Version 2 can leave the time and the flags of a message blank.
+        is_blank = {"timestamp": not old.get("timestamp"), "header": not any(old["header"].values())} if self.version == 2 else {}
+        names = (name for name in self.fields if not is_blank.get(name))
+        return [f"another {name}" for name in names if differs(name, field_of(old, name), field_of(new, name))]
+
+    def threads(self, uid: str, channel: Channel, roots: dict[str, int], counts: Counter[str]) -> Iterator[str]:
+        """`roots` has the sequence numbers of messages, by their ids. Version 3.0 has no threads."""
+        try:
+            old = self.old.threads(uid, channel, list(roots))
+        except Refusal as refusal:
+            if refusal.status == 404:
+                return
+            raise
+        new = self.new.threads(uid, channel, list(roots))
+        for root in sorted(old.keys() | new.keys(), key=roots.__getitem__):
+            counts["threads"] += 1
+            where = f"the thread of message {roots[root]}: "
+            facts = ({name: side.get(root, {}).get(name, 0) for name in ("reply_count", "last_reply_seq")} for side in (old, new))
+            yield from (where + text for text in changed_facts(*facts))
+            if root in old and root in new:
+                thread = old[root]["thread_channel_id"], THREAD
+                yield from (where + text for text in self.history(uid, thread, old[root]["last_reply_seq"], counts))
 
 
 def uids_in(path: Path) -> Iterator[str]:
-    """The lines of a file, or everybody who has a conversation in an export of version 3."""
-    if not path.is_dir():
-        try:
-            text = path.read_text(encoding="utf-8-sig")
-        except UnicodeDecodeError as error:
-            raise Failure(f"{path} is not UTF-8: {error}") from None
-        yield from filter(None, (line.strip() for line in text.split("\n")))
-        return
-    yield from (row["uid"] for row in memberships_in(path))
+    """The lines of a file, such as the one that wkim-from-v3 writes into its bundle."""
+    try:
+        text = path.read_text(encoding="utf-8-sig")
+    except UnicodeDecodeError as error:
+        raise Failure(f"{path} is not UTF-8: {error}") from None
+    yield from filter(None, (line.strip() for line in text.split("\n")))
 
 
 class Progress:
@@ -480,7 +476,7 @@ def find_users(comparison: Comparison, paths: list[Path], progress: Progress) ->
         if comparison.version == 2:
             lists.append(comparison.old.listed_uids("/cluster/users"))
         else:
-            progress.show("Only the new server is asked for users. To find those that it lacks, add --users EXPORT.", now=True)
+            progress.show("Only the new server is asked for users. To find those that it lacks, add --users BUNDLE/users.txt.", now=True)
     users: set[str] = set()
     for uids in lists:
         for uid in itertools.islice(uids, None if paths or comparison.everything else SAMPLED_ROWS):
@@ -515,9 +511,6 @@ def run(args: argparse.Namespace) -> int:
     if old.address == new.address:
         raise Failure("both URLs name the same server")
     comparison = Comparison(old, new, args.all)
-    exports = sorted({path.resolve() for path in args.users if path.is_dir()})
-    if comparison.version == 3 and len(exports) > 1:
-        comparison.exported = ExportedConversations(exports, progress)
     found = sorted(find_users(comparison, args.users, progress))
     users = found if args.all else sorted(random.sample(found, min(args.sample, len(found))))
     totals = compare_users(comparison, users, args.all and not args.users, args.jobs, progress)
@@ -525,9 +518,8 @@ def run(args: argparse.Namespace) -> int:
         raise Failure(f"nothing was compared: {len(users)} users have no conversations. Name others with --users")
     print(f"Compared {totals['users']} users, {totals['conversations']} conversations and {totals['messages']} messages", end=" ")
     print(f"with WuKongIM {comparison.version}. Differences: {totals['differences'] or 'none'}.")
-    if totals["hidden"]:
-        print(f"The newest messages of {totals['hidden']} conversations were not compared:", end=" ")
-        print("the old cluster hides them after a restart.")
+    if totals["threads"]:
+        print(f"These include the replies of {totals['threads']} threads.")
     if totals["fewer_unread"]:
         print("Some unread counts are lower. libwkim counts messages without red_dot only with compat: [wukongim2] or conversation.countQuiet.")
     if not args.all:
@@ -550,12 +542,12 @@ def main() -> int:
     extent = parser.add_mutually_exclusive_group()
     extent.add_argument("--all", action="store_true", help="compare all users and their whole histories")
     extent.add_argument("--sample", type=positive, default=SAMPLED_USERS, metavar="N", help="users to draw; default: %(default)s")
-    users_help = "a file with one uid per line, or an export of version 3; can be repeated.\nDefault: the users that the servers list"
+    users_help = "a file with one uid per line, such as the users.txt of a converted bundle; can be repeated.\nDefault: the users that the servers list"
     parser.add_argument("--users", type=Path, action="append", default=[], metavar="PATH", help=users_help)
     parser.add_argument("--jobs", type=positive, default=4, metavar="N", help="users compared at once; default: %(default)s")
     try:
         return run(parser.parse_args())
-    except (Failure, OSError, ValueError, sqlite3.Error) as error:
+    except (Failure, OSError, ValueError) as error:
         print(f"wkim-compare: {error}", file=sys.stderr)
     except (KeyError, TypeError, IndexError, AttributeError) as error:
         print(f"wkim-compare: an answer or export has an unexpected form: {error!r}", file=sys.stderr)

@@ -22,13 +22,12 @@ from pathlib import Path
 sys.path.insert(1, str(Path(__file__).resolve().parent.parent / "share" / "wkim"))
 sys.dont_write_bytecode = True  # or removing the installation would leave files behind
 
-from wkim_convert import attachments, coverage, formats, slack, table, times
+from wkim_convert import attachments, bundle, coverage, formats, slack, table, times
 from wkim_convert.account import Account
 from wkim_convert.history import History
 from wkim_convert.ids import Uids
 from wkim_convert.records import all_records
 from wkim_convert.rows import Reader, Source
-from wkim_from_v3 import bundle
 
 
 def parse_arguments() -> argparse.Namespace:

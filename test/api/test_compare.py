@@ -22,7 +22,8 @@ TOOL = sys.executable, str(srv.ROOT / "server/tools/compare.py")
 RECORDED = srv.VECTORS / "import-v2"
 ABSENT = {2: "/conversation/list", 3: "/cluster/"}
 READING = {"/conversation/list", "/conversation/sync", "/channel/messagesync", "/cluster/users", "/cluster/conversations",
-           "/conversation/channels", "/conversation/syncByChannels"}
+           "/conversation/channels", "/conversation/syncByChannels", "/channel/thread/summaries", "/channel/members",
+           "/channel/whitelist", "/channel/send_ban", "/user/send_ban"}
 
 
 class OldServer(http.server.ThreadingHTTPServer):
@@ -88,7 +89,7 @@ class Recording:
 
 
 class Compare(test_from_v3.Folder):
-    def start_old(self, version: int, **options: Any) -> None:
+    def start_old(self, version: int, fill: Callable[[], None] = lambda: None, **options: Any) -> None:
         """Fills a node, exports it into `whole`, and serves it as the old server."""
         self.options = {"compat": ["wukongim2", "wukongim3"] if version == 3 else ["wukongim2"], "cluster": {"slotCount": 4}}
         self.start(*self.options["compat"], **options)
@@ -101,6 +102,7 @@ class Compare(test_from_v3.Folder):
         seventh = self.history("ann", "message_idstr", start_message_seq=7, limit=1)[0]
         self.ok("/message/update", login_uid="ann", channel_id="room", channel_type=2, message_id=seventh, payload="WzFd",
                 expected_version="0", expected_content_epoch="0", request_id="edit")
+        fill()
         self.node.stop()
         self.command(0, srv.PROGRAM, "export", "-c", str(self.node.config), "--out", "whole")
         self.node.start()
@@ -179,13 +181,12 @@ class Compare(test_from_v3.Folder):
     def test_version_3(self) -> None:
         self.check_version(3)
 
-    def test_later_builds_of_version_3(self) -> None:
-        def as_beta_16(value: dict[str, Any]) -> dict[str, Any]:
-            value.pop("unresolved", None)
+    def test_version_3_makes_up_a_missing_client_msg_no(self) -> None:
+        def made_up(value: dict[str, Any]) -> dict[str, Any]:
             return {**value, "client_msg_no": f"wk3-legacy-{value['message_id']}"} if "client_msg_no" in value else value
 
         self.start_old(3)
-        self.old.rewrite = as_beta_16
+        self.old.rewrite = made_up
         self.move_in(lambda record: {**record, "client_msg_no": ""} if record["t"] == "message" and record["seq"] != 9 else record)
         self.assertRegex(self.compare(1, "--all"), "message 9: another client_msg_no\n.*Differences: 1\\.")
 
@@ -198,31 +199,27 @@ class Compare(test_from_v3.Folder):
         self.assertIn('chat "room" of type 2: message 7: another payload', said)
         self.assertIn('chat "cat" of type 1: message 1: missing', said)
 
-    def export_memberships(self, name: str, *rows: tuple[str, str, dict[str, Any]]) -> None:
-        (self.dir / name).mkdir(exist_ok=True)
-        chats = ({"uid": uid, "channel_id": chat, "channel_type": 1 if "@" in chat else 2, **more} for uid, chat, more in rows)
-        (self.dir / name / "rows").write_text("".join(json.dumps(chat) + "\n" for chat in chats))
-        (self.dir / name / "manifest.json").write_text('{"files": [{"kind": "meta.user_channel_memberships", "path": "rows"}]}')
+    def test_threads_agents_and_bans_of_version_3(self) -> None:
+        def fill() -> None:
+            self.ok("/channel", channel_id="crew", channel_type=12, subscribers=["ann"], member_specs=[{"uid": "bot", "role": "agent"}])
+            root = self.send("ann", "crew", 12, agent_routing={"wake_uids": ["bot"]})["message_id"]
+            for _ in range(2):
+                self.send("bot", "crew", 12, thread_root_message_id=str(root))
+            self.ok("/user/send_ban", uid="dan", send_ban=1)
 
-    def test_a_restarted_cluster_of_version_3_hides_its_newest_messages(self) -> None:
-        self.start_old(3)
+        def damage(record: dict[str, Any]) -> dict[str, Any] | None:
+            if record["t"] == "message" and record["channel_type"] == 13:
+                return {**record, "payload": "WzFd"} if record["seq"] == 2 else record
+            return {name: value for name, value in record.items() if name not in ("routing", "targeted", "send_ban")}
+
+        self.start_old(3, fill)
         self.move_in(lambda record: record)
-
-        def post(path: str, **body: Any) -> None:
-            self.assertEqual(self.new.call("POST", path, body)[0], 200)
-
-        for to, kind in ("room", 2), ("fay", 1):
-            post("/message/send", from_uid="ann", channel_id=to, channel_type=kind, payload="e30=", header={"red_dot": 1}, wait=1)
-        self.export_memberships("one", ("ann", "fay@ann", {}), ("bob", "room", {}))
-        self.export_memberships("two", ("fay", "fay@ann", {}))
-        both = "--all", "--users", "one", "--users", "two"
-        self.assertIn("last_msg_seq was 230 and is 231", self.compare(1, "--users", "one"))  # a single node hides nothing
-        self.assertIn("Differences: none.\nThe newest messages of 4 conversations were not compared", self.compare(0, *both))
-        for newer, said in ({"deleted_to_seq": 1}, "deleted_to_seq was 1 and is 0"), ({"tombstone": True}, "the conversation is only"):
-            self.export_memberships("two", ("fay", "fay@ann", {}), ("fay", "fay@ann", {"updated_at_ms": 1, **newer}))
-            self.assertIn('user "fay", chat "ann" of type 1: ' + said, self.compare(1, *both))
-        post("/conversations/clearUnread", uid="bob", channel_id="room", channel_type=2)
-        self.assertIn('user "bob", chat "room" of type 2: unread was 5 and is 0', self.compare(1, *both))
+        self.assertIn("Differences: none.\nThese include the replies of 1 threads", self.compare(0, "--all"))
+        self.move_in(damage)
+        said = self.compare(1, "--all")
+        for text in ("the thread of message 1: message 2: another payload", "message 1: another agent_routing",
+                     'member "bot" was ["agent", "targeted", false] and is ["agent", "always", false]', '"dan": send_ban was 1 and is 0'):
+            self.assertIn(text, said)
 
     def test_a_disbanded_group_that_version_3_still_lists_is_not_missing(self) -> None:
         self.start_old(3)
@@ -236,11 +233,8 @@ class Compare(test_from_v3.Folder):
         self.move_in(lambda record: None if "dan" in record.get("channel_id", "") else record, managerToken="secret")
         self.assertIn("WKIM_NEW_TOKEN", self.compare(2))
         token = {"WKIM_NEW_TOKEN": "secret"}
-        self.assertIn("add --users EXPORT", self.compare(0, "--all", **token))
-        (self.dir / "export").mkdir()
-        (self.dir / "export/rows").write_text('{"uid": "eve"}\n')
-        (self.dir / "export/manifest.json").write_text('{"files": [{"kind": "meta.user_channel_memberships", "path": "rows"}]}')
-        self.assertIn('"eve", chat "dan" of type 1: the conversation is missing', self.compare(1, "--users", "export", **token))
+        self.assertIn("add --users BUNDLE/users.txt", self.compare(0, "--all", **token))
+        self.assertIn('"eve", chat "dan" of type 1: the conversation is missing', self.compare(1, "--users", self.uids("eve"), **token))
         (self.dir / "uids").write_text("nobody\n")
         self.assertIn("nothing was compared", self.compare(2, "--users", "uids", **token))
         (self.dir / "uids").write_text("eve\n", encoding="utf-16")

@@ -2,22 +2,17 @@
 
 from __future__ import annotations
 
-import base64
-import hashlib
 import json
 import re
-import shutil
 import subprocess
 import sys
 import tempfile
 import unittest
 from pathlib import Path
-from typing import Any
 
 import server as srv
 import test_version3
 
-ROOM = test_version3.ROOM
 TOOL = sys.executable, str(srv.ROOT / "server/tools/from_v3.py")
 ADMIN = {"username": "root", "password": "a long, long one", "permissions": [{"resource": "*", "actions": ["*"]}]}
 SETTINGS = {
@@ -217,155 +212,18 @@ class SignIn(Folder):
         self.login("____manager", token="right")
 
 
-NO_FLAGS = dict.fromkeys(("ban", "disband", "send_ban", "allow_stranger", "large"), 0)
-KINDS = {
-    "users": "meta.users",
-    "channels": "meta.channels",
-    "tasks": "meta.person_directory_tasks",
-    "latest": "meta.channel_latest",
-    "edits": "meta.message_updates",
-    "catalog": "message.channels",
-    "messages": "message.messages",
-}
-
-
-def message(seq: int) -> dict[str, Any]:
-    row = {"channel_key": "2:room", "message_seq": seq, "message_id": str(2**60 + seq), "server_timestamp_ms": 1787000000000}
-    if seq == 2:  # a leader's barrier
-        return {**row, "from_uid": "", "client_msg_no": "", "payload_b64": base64.b64encode(b"\1" * 25).decode()}
-    return {**row, "from_uid": "ann", "client_msg_no": f"n{seq}", "payload_b64": "e30="}
-
-
 class Data(Folder):
-    def export(self, name: str, last: int, members: list[str], **more: list[dict[str, Any]]) -> None:
-        chat = {**ROOM, "tombstone": False, "updated_at_ms": 1787 * 10**15}
-        tables: dict[str, list[dict[str, Any]]] = {
-            "meta.devices": [{"uid": "bob", "device_flag": 1, "device_level": 0, "token": "secret"}],
-            "meta.channels": [{**ROOM, **NO_FLAGS, "subscriber_mutation_version": last}],
-            "meta.subscribers": [
-                *({**ROOM, "uid": uid} for uid in members),
-                {"channel_id": "__wk_internal_memberlist__/deny/1/Ym9i", "channel_type": 1, "uid": "eve"},
-                {"channel_id": "__wk_internal_system_uids__", "channel_type": 99, "uid": "help"},
-            ],
-            "meta.user_channel_memberships": [
-                {**chat, "uid": "ann", "join_seq": 1},
-                {**chat, "uid": "bob", "join_seq": 3, "read_seq": 3},
-                {**chat, "uid": "eve", "tombstone": "eve" not in members},
-            ],
-            "message.channels": [{**ROOM, "channel_key": "2:room"}],
-            "message.messages": [message(seq) for seq in range(1, last + 1)],
-            **more,
-        }
-        (self.dir / name).mkdir()
-        files = []
-        for kind, rows in tables.items():
-            data = "".join(json.dumps({"hash_slot": 0, **row}) + "\n" for row in rows).encode()
-            (self.dir / name / kind).write_bytes(data)
-            files.append({"path": kind, "kind": kind, "rows": len(rows), "sha256": hashlib.sha256(data).hexdigest()})
-        manifest = {"format": "wkdb-import-bundle", "version": 1, "hash_slot_count": 1, "files": files}
-        (self.dir / name / "manifest.json").write_text(json.dumps(manifest))
+    """test/v3data has the conversion of the data, which needs Go."""
 
     def move_in(self, bundle: str) -> None:
         self.node = self.serve({"compat": ["wukongim2", "wukongim3"], "cluster": {"slotCount": 4}}, start=False, preset={})
         self.command(0, srv.PROGRAM, "import", "-c", str(self.node.config), bundle)
         self.node.start()
 
-    def test_the_newest_replica_moves_in(self) -> None:
-        self.export("behind", 3, ["ann", "bob", "eve"])
-        self.export("ahead", 5, ["ann", "bob"])
-        self.assertIn("replicas differ", self.command(1, *TOOL, "data", "behind", "ahead", "behind", "--out", "bundle"))
-        self.move_in("bundle")
-        self.login("bob", token="secret")
-        self.login("bob", 2, token="wrong")
-        self.assertEqual(self.history("ann", "message_id"), [2**60 + seq for seq in (1, 3, 4, 5)])
-        self.assertEqual(self.history("bob", "message_seq"), [3, 4, 5])
-        lists = (self.ok("/conversation/list", uid=uid)["conversations"] for uid in ("ann", "bob", "eve"))
-        self.assertEqual([[chat["unread"] for chat in chats] for chats in lists], [[0], [2], []])
-        self.assertEqual((self.send("eve")["reason"], self.send("eve", "bob", 1)["reason"]), (3, 4))
-        self.assertEqual(self.send("help")["message_seq"], 6)
-
-    def test_losses_and_damage_are_reported(self) -> None:
-        self.export("node", 1, ["bob", "cat"], future=[{"uid": "ann"}])
-        self.assertIn("beyond the history", self.command(2, *TOOL, "data", "node", "--out", "one"))
-        said = self.command(1, *TOOL, "data", "node", "--out", "one", "--lossy")
-        for loss in "unknown kind future", "beyond the history", "cat in room":
-            self.assertIn(loss, said)
-        self.assertIn("not empty", self.command(2, *TOOL, "data", "node", "--out", "one"))
-        self.assertIn("wkim-from-v3", self.command(2, srv.PROGRAM, "import", "node"))
-        (self.dir / "node" / "meta.devices").write_text("")
-        self.assertIn("checksum", self.command(2, *TOOL, "data", "node", "--out", "two"))
-        self.assertEqual(list((self.dir / "two").iterdir()), [])
-
-    def convert(self, code: int, *words: str, last: int = 3, **tables: list[dict[str, Any]]) -> str:
-        """Writes the room's export with other rows for some kinds, and converts it into `bundle`."""
-        for name in "node", "bundle":
-            shutil.rmtree(self.dir / name, ignore_errors=True)
-        self.export("node", last, ["ann", "bob"], **{KINDS[name]: rows for name, rows in tables.items()})
-        said = self.command(code, *TOOL, "data", "node", "--out", "bundle", *words)
-        self.assertEqual(bool(list((self.dir / "bundle").iterdir())), code != 2)
-        return said
-
-    def test_a_direct_chat_without_its_history_stops_the_conversion(self) -> None:
-        chat = {"channel_id": "bob@ann", "channel_type": 1}
-        signs = {
-            "channels": [{**chat, **NO_FLAGS, "directory_projection_state": 2}],
-            "tasks": [{**chat, "committed_tail": 0}],
-            "latest": [{**chat, "last_message_seq": 1}],
-        }
-        for kind, rows in signs.items():
-            with self.subTest(kind):
-                self.assertRegex(self.convert(2, **{kind: rows}), "(?s)has no history.*bob@ann.*--page-size.*wkcli db.*--lossy")
-        self.assertIn("bob@ann", self.convert(1, "--lossy", channels=signs["channels"]))
-        self.convert(0, channels=[{**chat, **NO_FLAGS, "directory_projection_state": 0}])
-
-    def test_a_gap_stops_the_conversion(self) -> None:
-        self.assertIn("2:room number 2", self.convert(2, messages=[message(1), message(3)]))
-
-    def test_unread_groups_that_the_paging_skipped_are_noticed(self) -> None:
-        names = ["room", *(f"z{n:04}" for n in range(999)), "a-long-name", "zz-a-long-name"]
-        groups = [{"channel_id": name, "channel_type": 2} for name in names]
-        channels = [{**group, **NO_FLAGS} for group in (*groups, {"channel_id": "never-written-to", "channel_type": 2})]
-        catalog = [{**group, "channel_key": "2:" + group["channel_id"]} for group in groups]
-        self.convert(0, channels=channels, catalog=catalog)
-        del catalog[1000]
-        self.assertRegex(self.convert(2, channels=channels, catalog=catalog), "faulty export skips.*a-long-name")
-
-    def test_an_emptied_chat_keeps_its_last_number(self) -> None:
-        self.assertIn("--skip-seq", self.convert(1, messages=[]))
-        self.move_in("bundle")
-        self.assertEqual(self.send("ann")["message_seq"], 4)
-        self.convert(0, messages=[], latest=[{**ROOM, "last_message_seq": "40"}])
-        self.move_in("bundle")
-        self.assertEqual(self.send("ann")["message_seq"], 41)
-        self.assertEqual([chat["unread"] for chat in self.ok("/conversation/list", uid="bob")["conversations"]], [1])
-
-    def test_edits_are_carried(self) -> None:
-        def edit(table: str, seq: int, payload: str | None) -> dict[str, Any]:
-            row = {"message_id": 2**60 + seq, "message_seq": seq, "version": 2, "payload": payload, "updated_at_ms": 1787000005000}
-            return {"table": table, "row": {**ROOM, **row}}
-
-        edits = [edit("message_update_pending", 3, None), edit("message_update", 3, "WzFd"), edit("message_update", 1, "WzJd")]
-        self.assertIn("beyond the history", self.convert(2, edits=[edit("message_update", 9, "WzFd")]))
-        said = self.convert(0, edits=edits, messages=[message(3), message(4)])
-        self.assertRegex(said, "message_update_pending of meta.message_updates 1.*edits of removed messages 1")
-        self.move_in("bundle")
-        self.assertEqual(self.history("ann", "payload"), ["WzFd", "e30="])
-        first = self.ok("/channel/messagesync", login_uid="ann", **ROOM)["messages"][0]
-        self.assertEqual((int(first["version"]), first["updated_at_ms"]), (2, 1787000005000))
-        self.assertEqual(self.send("ann", client_msg_no="n3")["message_seq"], 3)  # a retry, with the first text
-
-    def test_every_kind_field_and_file_is_carried_or_named(self) -> None:
-        channels = [{**ROOM, **NO_FLAGS, "subscriber_mutation_version": 1, "unset": 0, "colour": "red"}]
-        edits = [{"table": "message_reaction", "row": {}}]
-        commands = {"channel_id": "ann@bob____cmd", "channel_type": 1}
-        catalog = [{**ROOM, "channel_key": "2:room"}, {**commands, "channel_key": "1:ann@bob____cmd"}]
-        said = self.convert(1, channels=channels, edits=edits, users=[{"uid": "ann", "token": "t"}], tasks=[commands], catalog=catalog)
-        self.assertIn("command channels listed as chats 1", said)
-        for text in ("subscriber_mutation_version, unset", "unknown field colour", "unknown table message_reaction",
-                     "belongs to no device", "former members 1", "new channel leader 1", "message.messages 3", "message 2"):
-            self.assertIn(text, said)
-        (self.dir / "node" / "more.jsonl").touch()
-        self.assertIn("more.jsonl", self.command(1, *TOOL, "data", "node", "--out", "again"))
+    def test_an_export_of_version_3_is_refused_with_advice(self) -> None:
+        (self.dir / "export").mkdir()
+        (self.dir / "export/manifest.json").write_text('{"format": "wkdb-import-bundle", "version": 1}')
+        self.assertIn("wkim-from-v3 data", self.command(2, srv.PROGRAM, "import", "export"))
 
     def test_a_bundle_keeps_a_send_ban_and_its_version(self) -> None:
         self.start()

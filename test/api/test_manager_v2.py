@@ -2,7 +2,7 @@
 """Replays the calls recorded from version 2's manager API.
 
 An answer must have the recorded status and every recorded member, with the same type.  Values must be equal
-unless they depend on the run.  docs/operations/migration.md explains the differences listed here.
+unless they depend on the run.  docs/operations/from-wukongim2.md explains the differences listed here.
 """
 import json
 import re

@@ -31,5 +31,5 @@ grep -rIlZ '' "$context" | xargs -0 sed -i 's/$/\r/'
 "${buildah[@]}" build --isolation chroot --format docker --pull-never \
     --ulimit nofile=4096:4096 --ulimit nproc=4096:4096 \
     --build-arg "BASE=localhost/wkim-base:$release" --build-arg "NPM_REGISTRY=$(npm config get registry)" \
-    "$@" -f "$context/pkgconfig/Dockerfile" -t localhost/wkim "$context"
+    --build-arg "GOPROXY=$(go env GOPROXY 2>/dev/null)" "$@" -f "$context/pkgconfig/Dockerfile" -t localhost/wkim "$context"
 "${buildah[@]}" rmi --prune

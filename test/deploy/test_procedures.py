@@ -16,7 +16,6 @@ from hosts import PATH, ROOT, SERVER, attach, can_log_in, download, eventually, 
 from image import LAYER, ImageTest, unpack_version_2
 from kubernetes_api import TOOLS
 
-import test_from_v3
 from test_websocket import frame
 
 SINGLE, PROXY = "http://127.0.0.1:5001", "http://127.0.0.1:15001"
@@ -180,15 +179,12 @@ class Procedures(EngineTest):
 
     def test_cluster_of_version_3_moves_in(self):
         token = self.write_env("COMPAT=wukongim3")
-        old = test_from_v3.Data()
-        old.dir = self.work / "old"
-        old.dir.mkdir(mode=0o700)
-        for number in 1, 2, 3:
-            old.export(f"export-{number}", 5, ["ann", "bob"])
+        (self.work / "old").mkdir(mode=0o700)
+        run("tar", "xzf", ROOT / "test/vectors/import-v3/cluster.tar.gz", "-C", self.work / "old")
         _, version_3, *start = blocks("Move in")
         self.assertIn("everything is stored", self.type(version_3, *start))
         self.assert_three_replicas()
-        self.assertEqual(history(PROXY, "room", token=token), ["n1", "n3", "n4", "n5"])
+        self.assertEqual(history(PROXY, "large", token=token), ["a27", "a28"])
 
     def test_attachments_come_back_after_the_machine_is_lost(self) -> None:
         token = self.write_env()

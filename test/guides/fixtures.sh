@@ -74,6 +74,11 @@ wukongim_data() {
     echo 'rootDir: new' >wk.yaml # The page starts from a copy of WuKongIM's file, not from init.
 }
 
+wukongim3_data() {
+    tar xzf "$REPOSITORY/test/vectors/import-v3/cluster.tar.gz"
+    echo 'rootDir: new' >wk.yaml
+}
+
 # Runs the page's query on a small database.
 old_chat_database() {
     wkim-server init --set rootDir=new

@@ -42,7 +42,7 @@ docs-test: api-docs ## the API reference has every public function and method
 
 # "Go live" is the main path of wkim-setup.
 guides: PAGES ?= $(if $(SHORT),docs/start/go-live.md docs/guides/marketplace.md)
-guides: lib server load web app-packages ## check the manual's links and run its commands (PAGES="docs/operations/cluster.md ...", SHORT=1)
+guides: lib server load web app-packages v3-data ## check the manual's links and run its commands (PAGES="docs/operations/cluster.md ...", SHORT=1)
 	$(call install_deps,python3 curl openssl jq nginx caddy prometheus prometheus-alertmanager python3-aiosmtpd $(DEPS_GUIDES) $(DEPS_BROWSER))
 	@sh test/browser/run.sh --version >/dev/null
 	@sh bindings/python/stage.sh $(B)

@@ -58,6 +58,9 @@ def mypy(paths):
 def go_vet(paths):
     # go vet takes whole packages. env.sh lets cgo find the headers of this checkout.
     for folder, group in grouped(paths, lambda path: path.parent):
+        if folder.name == "v3data":  # With the flags of its build.sh, Pebble is not compiled again.
+            yield run("env", "CGO_ENABLED=0", "go", "vet", "-C", folder, "-trimpath", ".")
+            continue
         targets = ["."] if nearest(group[0], "go.mod") else [path.name for path in group]
         yield run("sh", "-c", 'root=$PWD; . bindings/go/env.sh && cd "$0" && go vet "$@"', folder, *targets)
 

@@ -94,7 +94,7 @@ class Install(WithoutApt):
         version = self.make("--eval", "version: ; @echo $(VERSION)", "version")[1].strip()
         libraries = [f"libwkim{name}{end}" for name in ("", "-node", "-codec") for end in (".a", f".so.{version}")]
         (self.folder / "build").mkdir()
-        for name in *libraries, "wkim-server", "wkload", "wkim-mirror":
+        for name in *libraries, "wkim-server", "wkload", "wkim-mirror", "from-v3-data", "from-v3-data.licenses":
             (self.folder / "build" / name).touch()
         self.prefix = self.folder / "stage/opt/wkim"
 
@@ -108,11 +108,11 @@ class Install(WithoutApt):
 
     def install(self):
         """Returns what it says that it left out."""
-        built = ("all", "lib", "server", "load", "mirror")
+        built = ("all", "lib", "server", "load", "mirror", "v3-data")
         code, output = self.make("install", "PREFIX=/opt/wkim", f"DESTDIR={self.folder}/stage",
                                  "MAKE=make " + " ".join(f"-o {target}" for target in built))
         self.assertEqual(code, 0, output)
-        for name in "lib/pkgconfig/wkim.pc", "bin/wkim-server":
+        for name in "lib/pkgconfig/wkim.pc", "bin/wkim-server", "libexec/wkim/from-v3-data":
             self.assertTrue((self.prefix / name).exists(), name)
         return re.findall(r"^left out: (.*?),", output, re.M)
 

@@ -128,9 +128,8 @@ static void load_check_version_3(const wkim_config *cfg, const char *key, struct
     if (load_holds(dir, "slotmeta") || load_holds(dir, "slotraft"))
         wk_problems_add(p, !load_holds(wkim_config_get(cfg, "dataDir"), "state"),
                         "config: %s: \"%s\" holds the data of WuKongIM 3, which is not read in "
-                        "place. Export it, convert that with wkim-from-v3 data, and import the "
-                        "result into a new folder such as \"%s/wkim\" "
-                        "(docs/operations/migration.md)",
+                        "place. Convert it with wkim-from-v3 data, and import the result into a "
+                        "new folder such as \"%s/wkim\" (docs/operations/from-wukongim3.md)",
                         key, dir, dir);
 }
 

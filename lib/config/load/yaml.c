@@ -212,7 +212,8 @@ void wk_config_file(wkim_config *cfg, const char *path, int ignore_missing, stru
         wk_problems_add(p, 1, "config: unsupported file type \"%s\"", strrchr(path, '.'));
         if (strcasecmp(strrchr(path, '.'), ".toml") == 0)
             wk_problems_add(p, 1, "config: convert a file of WuKongIM 3 with: wkim-from-v3 config "
-                                  "\"%s\" --out wk.yaml (docs/operations/migration.md)", path);
+                                  "\"%s\" --out wk.yaml (docs/operations/from-wukongim3.md)",
+                            path);
         return;
     }
     f = fopen(path, "rbe");

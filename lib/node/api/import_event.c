@@ -1,9 +1,10 @@
-/* What version 2 keeps of the events on a message: a document for each lane with its last state. */
+/* What WuKongIM keeps of the events on a message: a document for each lane with its last state. */
 #include "node/api/import.h"
 #include "base/json.h"
 #include <jansson.h>
 #include "crypto/crypto.h"
 #include "im/event/lane.h"
+#include "proto/event_payload.h"
 #include "proto/routing.h"
 
 static uint64_t event_number(const json_t *doc, const char *name)
@@ -35,7 +36,7 @@ static void event_keep_woken(struct im_lane *l, const json_t *payload)
 }
 
 /* {"kind":"text","text":...} is kept as its text, all else as it is. */
-static int event_snapshot(struct im_lane *l, wkim_slice base64, bool is_finish)
+static int event_snapshot(struct im_lane *l, wkim_slice base64, enum im_event_kind last)
 {
     json_error_t why;
 
@@ -52,13 +53,16 @@ static int event_snapshot(struct im_lane *l, wkim_slice base64, bool is_finish)
     if (wk_slice_eq(wk_json_member(doc, "kind"), WK_LIT("text"))) {
         const wkim_slice text = wk_json_member(doc, "text");
         l->text = true;
+        /* After an event of an unknown type, `kept` would stand for that event's payload. */
+        if (last != IM_EVENT_CUSTOM && wk_event_payload_has_more(wk_buf_slice(&l->snapshot)))
+            wk_buf_bytes(&l->kept, l->snapshot.p, l->snapshot.n);
         wk_buf_clear(&l->snapshot); /* the text lies in the document */
         wk_buf_bytes(&l->snapshot, text.p, text.n);
     }
-    if (is_finish)
+    if (last == IM_EVENT_FINISH)
         event_keep_woken(l, doc);
     json_decref(doc);
-    return l->snapshot.oom || l->routing.oom ? WKIM_ENOMEM : WKIM_OK;
+    return l->snapshot.oom || l->kept.oom || l->routing.oom ? WKIM_ENOMEM : WKIM_OK;
 }
 
 static void event_put(struct wk_buf *out, wkim_slice s)
@@ -83,10 +87,9 @@ int import_event_encode(struct wk_buf *out, const struct wk_item *item)
                          .end_reason = (uint8_t)event_number(doc, "end_reason"),
                          .seq = event_number(doc, "last_msg_event_seq"),
                          .occurred_ms = event_number(doc, "last_occurred_at") };
-    const bool is_finish =
-        im_event_kind_of(wk_json_member(doc, "last_event_type")) == IM_EVENT_FINISH;
+    const enum im_event_kind last = im_event_kind_of(wk_json_member(doc, "last_event_type"));
     int rc = wk_json_member(doc, "client_msg_no").n && wk_json_member(doc, "event_key").n
-                 ? event_snapshot(&l, wk_json_member(doc, "snapshot_payload"), is_finish)
+                 ? event_snapshot(&l, wk_json_member(doc, "snapshot_payload"), last)
                  : WKIM_EPROTO;
 
     event_put(&l.event_id, wk_json_member(doc, "last_event_id"));

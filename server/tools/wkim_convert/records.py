@@ -12,11 +12,10 @@ from collections.abc import Iterator
 from pathlib import Path
 from typing import Any
 
-from wkim_from_v3.bundle import GROUP, PERSON, RED_DOT
-
 from . import attachments
 from .account import Account, quoted
 from .attachments import Attachment
+from .bundle import GROUP, PERSON, RED_DOT
 from .history import MEMBER, OWNER, History, describe
 
 Record = dict[str, Any]

@@ -1,4 +1,4 @@
-"""Collects what a conversion left out or found missing, and turns it into the exit status."""
+"""Collects the warnings of a conversion, and turns them into the exit status."""
 
 from __future__ import annotations
 
@@ -26,10 +26,10 @@ class Findings:
 
 
 class Report:
-    """Warnings need the user's attention. Missing data stops a conversion unless --lossy is given."""
+    """Warnings need the user's attention."""
 
     def __init__(self) -> None:
-        self.warnings, self.missing = Findings(), Findings()
+        self.warnings = Findings()
         self.left_out: Counter[str] = Counter()  # rows that libwkim does not need, by their description
         self.shown_at = 0.0
 
@@ -43,7 +43,6 @@ class Report:
 
     def finish(self) -> int:
         lines = [f"warning: {line}" for line in self.warnings.lines()]
-        lines += [f"missing: {line}" for line in self.missing.lines()]
         for line in lines:
             print(line, file=sys.stderr)
         return 1 if lines else 0

@@ -1,4 +1,4 @@
-"""Writes a bundle (docs/reference/bundle.md), for wkim-from-v3 and wkim-convert. The manifest is written last."""
+"""Writes a bundle (docs/reference/bundle.md). The manifest is written last."""
 
 from __future__ import annotations
 
@@ -15,7 +15,7 @@ from typing import Any
 
 INDEX, RECORDS = "index.db", "records.jsonl.gz"
 PERSON, GROUP = 1, 2  # types of channels
-RED_DOT, SYNC_ONCE = 2, 4  # flags of messages
+RED_DOT = 2  # a flag of messages
 
 
 @contextlib.contextmanager

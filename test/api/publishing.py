@@ -136,12 +136,12 @@ RULES = {
 NO_COLUMN = {
     "another form of a rule that has one, decided by the same function":
         "BAN_OF_SOURCE DISBAND_OF_SOURCE NOT_CREATED NOT_ALLOWED_BY_PEER VISITOR_WATCHES CLIENT_COMMAND MENTIONS "
-        "LIVE_LONG PROGRAM_SEND PLUGIN PROFILE_REWRITE EVENT_REWRITE REACTION_REWRITE",
+        "LIVE_LONG PROGRAM_SEND PLUGIN PROFILE_REWRITE EVENT_REWRITE REACTION_REWRITE READ_ONLY",
     "it concerns only a connection, or only a new message":
         "KICKED SEND_RATE PAYLOAD_KEY PAYLOAD_EMPTY RECV_LONG MALFORMED ID_LONG CHANNEL_NAME NEW_CHATS FANOUT_BEHIND VISITORS_RATE "
         "VISITORS_COPIES VISITORS_MEMBER VISITOR_NUMBER VISITOR_CHANNEL_LONG VISITOR_NAME_LONG VISITOR_PAYLOAD_LONG "
         "VISITORS_READS VISITORS_ROWS VISITORS_SOURCE VISITOR_HEAVY VISITORS_MEMORY OVERLOAD "
-        "THREAD_LEVEL THREAD_ID THREAD_COMMAND THREAD_ROOT",
+        "THREAD_LEVEL THREAD_ID THREAD_COMMAND THREAD_ROOT AGENT_WAKES_ALL AGENT_LOOP ROUTING_MISPLACED ROUTING_LEVEL",
     "it is a failure, and no verdict":
         "CHANNEL_UNREADABLE LIST_UNREADABLE SOURCE_SILENT SOURCE_BEHIND MEMORY PROGRAM_SILENT PROGRAM_BEHIND "
         "PROGRAM_BLOCKED PLUGIN_TIMEOUT PLUGIN_ERROR PLUGIN_OVERLOAD WEBHOOK_TIMEOUT WEBHOOK_ERROR WEBHOOK_OVERLOAD "
@@ -150,7 +150,7 @@ NO_COLUMN = {
         "UID VISITOR_ID_LONG UID_SILENT DEVICE_ID SYSTEM_ACCOUNT MANAGER_TOKEN TOKEN_MISSING TOKEN_UNKNOWN TOKEN_WRONG "
         "TOKEN_UNREADABLE TOKEN_EXPIRED USER_CONNECTIONS KEY_EMPTY KEY_BAD KEY_FAILED PROGRAM_LOGIN VISITORS_PLACES "
         "JWT_MALFORMED JWT_KEY JWT_SIGNATURE JWT_CLAIMS JWT_SUBJECT JWT_AUDIENCE JWT_EARLY JWT_REVOKED JWT_LEVEL "
-        "JWT_PENDING JWT_PROVIDER",
+        "JWT_PENDING JWT_PROVIDER JWT_DEVICE DEVICE_SIGNED_OUT",
     "it refuses a call that publishes nothing": "UPLOAD_BYTES REPORTS GROUP_ADDS EMPTY_CHATS NOT_OPEN",
 }
 
@@ -433,7 +433,7 @@ NO_ROW = {
     "others get the file only through a message or a profile": "/file/upload",
     "it is the back-end's or the operator's, and acts as no user":
         "/user/token /user/token/batch /user/device_quit /user/systemuids_* /user/update_plugin_no /user/send_ban /channel "
-        "/channel/batch /channel/info /channel/send_ban /channel/delete /channel/retention /channel/subscriber_* "
+        "/channel/batch /channel/info /channel/send_ban /channel/delete /channel/retention /channel/subscriber_* /channel/member_attributes "
         "/channel/blacklist_* /channel/whitelist_* /tmpchannel/* /message/cmd/* /message/delete /file/delete /feed/* /store/* /slot/* "
         "/cluster/* /conn/* /tag/* /manager/* /plugin*",
     "it is the entry `library`": "/rpc/v1/:function",

@@ -24,6 +24,6 @@ class OneNode(Case):
 
         command(NEW, node, "upgrade")
         older.ok("/channel/subscriber_add", subscribers=[f"user{i}" for i in range(1100)])
-        older.send("after", enforce=None)
+        older.send("after")
         self.assertEqual([one["payload"] for one in older.history(enforce=None)], [b64("before"), b64("after")])
         User(node, "ann", channel_id="newer", channel_type=12).ok("/channel", member_specs=[{"uid": "coder", "role": "agent"}])

@@ -55,9 +55,9 @@ bool im_life_goes_on(const struct im_stream *st)
 static void life_put_woken(struct wk_buf *out, const struct im *im, const struct im_stream *st,
                            const struct im_event *e)
 {
-    const struct im_queued_woken woken = {
-        .uids = e->woken, .payload = e->private_key.n ? e->routing_json : e->payload
-    };
+    const struct im_queued_woken woken = { .uids = e->woken,
+                                           .payload =
+                                               e->private_key.n ? e->routing_json : e->payload };
 
     if (e->woken.n && !im_lane_private(im_stream_lane(st, e->key)) &&
         im_pending_wanted(im, IM_PENDING_OFFLINE))

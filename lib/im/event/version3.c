@@ -49,7 +49,7 @@ int im_version3_close_lanes(struct im_slot *is, struct wk_call *c, struct im_str
 
     close.type = WK_LIT("stream.close");
     close.payload = close.snapshot = close.error = close.private_key = WK_LIT("");
-    close.visibility = WK_LIT(""); /* A private lane stays private. */
+    close.visibility = WK_LIT("");                 /* A private lane stays private. */
     close.routing_json = close.woken = WK_LIT(""); /* Only the finish itself wakes. */
     close.bits = 0;
     close.own_payload = false;

@@ -63,9 +63,9 @@ int wkim_event_put(wkim_node *n, const wkim_event *given, wkim_queue *q, uint64_
         e.from_uid = e.login_uid;
     if (e.enforce == WKIM_ENFORCE_OFF)
         e.login_uid = WK_LIT("");
-    const struct wk_event_options options = {
-        .actor = e.login_uid, .text_offset = e.append_only ? (int64_t)e.text_offset : -1
-    };
+    const struct wk_event_options options = { .actor = e.login_uid,
+                                              .text_offset =
+                                                  e.append_only ? (int64_t)e.text_offset : -1 };
     if (rc == WKIM_OK)
         rc = wk_event_put_as(n, &e, options, q, tag);
     wk_buf_fini(&payload);

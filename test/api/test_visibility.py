@@ -34,8 +34,8 @@ class Coverage(unittest.TestCase):
         self.assertEqual(set(cells(TOLD)), {(way, column) for way in told.WAYS for column in columns}, "see TOLD in visibility.py")
 
     def test_every_webhook_is_an_outlet_or_is_addressed_to_no_user(self) -> None:
-        for_the_backend = {"msg.notify", "msg.stream", "msg.report", "group.change", "user.onlinestatus"}
-        events = re.findall(r'X\(\w+, "([a-z.]+)"\)', (srv.ROOT / "include/wkim/hook.h").read_text())
+        for_the_backend = {"msg.notify", "msg.stream", "msg.report", "group.change", "user.onlinestatus", "user.session.status", "agent.loop_limit"}
+        events = re.findall(r'X\(\w+, "([a-z._]+)"\)', (srv.ROOT / "include/wkim/hook.h").read_text())
         self.assertEqual(set(events), {*told.EVENTS.values(), *for_the_backend}, "see EVENTS in told.py")
 
 

@@ -137,6 +137,8 @@ class Preset(Node):
         for flags, reason in ({"allow_stranger": 1}, 25), ({"send_ban": 0}, 1):
             self.ok("/channel/info", channel_id="ann", channel_type=1, **flags)
             self.assertEqual((ann.say("room", 2, b"{}")["reasonCode"], self.send("ann")["reason"]), (reason, reason))
+            command = self.ok("/message/send", from_uid="ann", subscribers=["bob"], header={"sync_once": 1}, payload="e30=")
+            self.assertEqual((self.send("ann", device_id="____device")["reason"], command["reason"]), (reason, reason))
         self.ok("/channel/delete", **ROOM)
         self.ok("/channel", **ROOM)
         self.ok("/channel/batch", channels=[ROOM])

@@ -17,4 +17,9 @@ struct wk_enforced {
 void wk_enforced_check(struct wk_enforced *e, const struct wk_record *r);
 /* The steps after it.  IM_PERMITTED: the call has the result from the slots, and awaits done(). */
 void wk_enforced_send(struct wk_enforced *e);
+
+/* In WuKongIM 3, a user's send_ban also stops what the back-end sends in their name.  This ends
+ * the call if `uid` has that flag, and gives it to `go` otherwise.  Any thread may call it. */
+void wk_api_send_unless_silenced(struct wk_api_call *a, wkim_slice uid,
+                                 void (*go)(struct wk_api_call *a));
 #endif

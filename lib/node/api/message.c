@@ -1,3 +1,4 @@
+#include "node/api/enforced_send.h"
 #include "node/api/target.h"
 #include "base/limits.h"
 #include "im/answer.h"
@@ -90,6 +91,11 @@ static int message_check_given(const wkim_send *s)
     return rc;
 }
 
+static void message_send_to_slot(struct wk_api_call *a)
+{
+    wk_call_send(a->node->cluster, &a->call);
+}
+
 static int message_send(wkim_node *n, const wkim_send *given, bool http, wkim_queue *q,
                         uint64_t tag)
 {
@@ -121,12 +127,16 @@ static int message_send(wkim_node *n, const wkim_send *given, bool http, wkim_qu
     if (s.client_msg_no.n)
         a->call.done = message_on_sent;
     a->began_us = wk_clock_now_us(n->clock);
+    void (*const go)(struct wk_api_call *) =
+        http && wk_stages_enabled(n) & WK_STAGES_HTTP ? wk_api_send_staged : message_send_to_slot;
+
     if (s.enforce)
         wk_api_send_enforced(a, s.channel_id);
-    else if (http && wk_stages_enabled(n) & WK_STAGES_HTTP)
-        wk_api_send_staged(a);
+    else if (n->set.version3 && !wk_slice_blank(s.from_uid) &&
+             !wk_slice_eq(s.from_uid, WK_LIT(WKIM_SYSTEM_UID)))
+        wk_api_send_unless_silenced(a, s.from_uid, go);
     else
-        wk_call_send(n->cluster, &a->call);
+        go(a);
     return WKIM_OK;
 }
 

@@ -15,6 +15,8 @@
 #include "node/reply.h"
 #include "node/send/send_rules.h"
 
+#include <wkim/channel.h>
+#include "im/actor.h"
 #include "im/charge.h"
 #include "im/client.h"
 
@@ -321,6 +323,40 @@ static void staged_start(struct wk_api_call *a, const struct wk_way *way, wkim_s
 void wk_api_send_staged(struct wk_api_call *a)
 {
     staged_start(a, wk_way_of(a->call.op), WK_LIT(""), 0);
+}
+
+struct silencing {
+    struct wk_call question;
+    struct wk_api_call *api;
+    void (*go)(struct wk_api_call *a);
+};
+
+static void staged_on_account(struct wk_call *c)
+{
+    struct silencing *s = WK_CONTAINER(c, struct silencing, question);
+
+    (void)im_actor_verdict(c);
+    if (c->cause == IM_REFUSED_SENDER_SILENT)
+        staged_refuse(s->api, IM_REFUSED_SENDER_SILENT, 0);
+    else if (c->number[1] & WKIM_CHANNEL_FLAG_SEND_BAN)
+        staged_refuse(s->api, IM_REFUSED_SENDER_SEND_BAN, 0);
+    else
+        s->go(s->api);
+    wk_free(s);
+}
+
+void wk_api_send_unless_silenced(struct wk_api_call *a, wkim_slice uid,
+                                 void (*go)(struct wk_api_call *a))
+{
+    struct silencing *s = wk_calloc(1, sizeof(*s));
+
+    if (!s) {
+        a->call.code = WKIM_ENOMEM;
+        a->call.done(&a->call);
+        return;
+    }
+    *s = (struct silencing){ .api = a, .go = go };
+    im_actor_ask(a->node->im, NULL, &s->question, uid, staged_on_account);
 }
 
 void wk_api_send_enforced(struct wk_api_call *a, wkim_slice channel_id)

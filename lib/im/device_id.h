@@ -10,13 +10,16 @@
 
 static inline bool im_device_id_fits(wkim_slice id)
 {
-    if (wk_slice_blank(id) || id.n > WKIM_DEVICE_ID_BYTES_MAX || !wk_slice_is_utf8(id))
+    uint8_t bits = 0;
+
+    if (!id.n || id.n > WKIM_DEVICE_ID_BYTES_MAX || id.p[0] == ' ' || id.p[id.n - 1] == ' ')
         return false;
-    for (size_t i = 0; i < id.n; i++) {
-        if (id.p[i] < ' ' || id.p[i] == 0x7f)
+    for (const uint8_t *p = id.p, *end = p + id.n; p < end; p++) {
+        if (*p < ' ' || *p == 0x7f)
             return false;
+        bits |= *p;
     }
-    return id.p[0] != ' ' && id.p[id.n - 1] != ' ';
+    return bits < 0x80 || (wk_slice_is_utf8(id) && !wk_slice_blank(id));
 }
 
 /* Connections with the same id replace each other.  So those of one device, such as the tabs of a

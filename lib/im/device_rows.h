@@ -35,7 +35,7 @@ IM_REQUEST(im_devices_row, IM_DEVICES_ROW_FIELDS)
 IM_REQUEST(im_farewell, IM_FAREWELL_FIELDS)
 
 /* A row of IM_TABLE_DEVICE_KICK.  spares: the command has kicked the other devices of the flag. */
-#define IM_DEVICE_KICK_FIELDS(X) X(varint, flag) X(varint, index) X(flag, spares) X(bytes, farewell)
+#define IM_DEVICE_KICK_FIELDS(X) X(varint, flag) X(varint, index) X(flag, spares) X(str, farewell)
 IM_REQUEST(im_device_kick, IM_DEVICE_KICK_FIELDS)
 
 #define IM_DEVICE_CHANGE_FIELDS(X) X(uid, uid) IM_DEVICE_FIELDS(X) X(bytes, farewell)

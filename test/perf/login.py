@@ -22,7 +22,7 @@ import wkproto  # programs.py has put test/api on the path
 from signed import new_jwt
 from test_jwt import SECRET
 
-TARGET, COUNTS = 1.05, 6
+TARGET, COUNTS = 1.05, 12
 OF_FLAG_MAX, FLAGS, REVOCATIONS_MAX = 64, 3, 128
 
 
@@ -88,7 +88,7 @@ def instructions(program: pathlib.Path, has_devices: bool, logins: int, settings
 def main() -> bool:
     parser = argparse.ArgumentParser(description=__doc__, formatter_class=argparse.RawDescriptionHelpFormatter)
     parser.add_argument("before", type=pathlib.Path, help="the other wkim-server")
-    parser.add_argument("--logins", type=int, default=30, help="in each count")
+    parser.add_argument("--logins", type=int, default=10, help="in each count")
     arguments = parser.parse_args()
     with tempfile.NamedTemporaryFile("w") as key:
         key.write(SECRET)

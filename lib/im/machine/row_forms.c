@@ -144,6 +144,13 @@ static void form_devices(struct wk_cursor *c, bool has_entries)
     c->bad = devices.bad;
 }
 
+static void form_present(struct wk_cursor *c)
+{
+    form_skip(c, 1);
+    if (form_has_more(c))
+        (void)wk_cursor_str(c);
+}
+
 static void form_device_index(struct wk_cursor *c, wkim_slice key)
 {
     struct wk_cursor selector = wk_cursor(key);
@@ -355,7 +362,7 @@ static void form_read(enum im_table table, wkim_slice key, struct wk_cursor *c)
     case IM_TABLE_HOLE:
     case IM_TABLE_EXPIRY: break;
     case IM_TABLE_HOLDER: form_skip(c, 1); break;
-    case IM_TABLE_PRESENT: c->bad = !wk_cursor_rest(c).n; break;
+    case IM_TABLE_PRESENT: form_present(c); break;
     case IM_TABLE_REVOKED:
     case IM_TABLE_REACTION:
     case IM_TABLE_WITHDRAWN:

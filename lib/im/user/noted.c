@@ -43,7 +43,9 @@ static int noted_keep_row(void *arg, wkim_slice key, wkim_slice value)
     wk_buf_str(&s->text, uid);
     wk_buf_u64(&s->text, conn);
     wk_buf_u8(&s->text, value.n ? value.p[0] : 0);
-    wk_buf_str(&s->text, value.n ? wk_slice(value.p + 1, value.n - 1) : value);
+    struct wk_cursor row = wk_cursor(value);
+    (void)wk_cursor_u8(&row);
+    wk_buf_str(&s->text, wk_cursor_str(&row));
     s->n++;
     return s->text.oom ? WKIM_ENOMEM : 0;
 }

@@ -129,14 +129,15 @@ static int status_is_noted(struct im_slot *is, wkim_slice key, bool *noted)
     return rc == WKIM_ENOTFOUND ? WKIM_OK : rc;
 }
 
-/* A row of IM_TABLE_PRESENT is the flag, and for user.session.status the device. */
+/* A row of IM_TABLE_PRESENT is the flag, and for user.session.status the device as a str. */
 static int status_write(struct im_slot *is, struct wk_txn *txn, uint64_t id, wkim_slice key,
                         const struct im_status_entry *e)
 {
     struct wk_buf present = WK_BUF_INIT, online = WK_BUF_INIT, session = WK_BUF_INIT;
 
     wk_buf_u8(&present, e->flag);
-    wk_buf_bytes(&present, e->news.device_id.p, e->news.device_id.n);
+    if (e->news.device_id.n)
+        wk_buf_str(&present, e->news.device_id);
     if (e->news.events & IM_STATUS_ONLINE) {
         im_queued_text_encode(&online,
                               &(struct im_queued_text){ .now_ms = e->now_ms, .text = e->uid });

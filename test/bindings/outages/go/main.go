@@ -47,7 +47,9 @@ func messageCalls() calls {
 			}
 			return err
 		},
-		"message_edit":        func() error { return errorOf(updates.EditAndNotify(ctx, wkim.Edit{ID: id, Payload: text, Unchecked: true})) },
+		"message_edit": func() error {
+			return errorOf(updates.EditAndNotify(ctx, wkim.Edit{ID: id, Payload: text, Unchecked: true}))
+		},
 		"message_edit/user":   func() error { return errorOf(updates.Edit(ctx, wkim.Edit{ID: id + 1, Payload: text, Enforce: true})) },
 		"message_revoke/user": func() error { return errorOf(updates.Revoke(ctx, wkim.Edit{ID: id + 2, Enforce: true})) },
 		"reaction_set/user":   func() error { return updates.React(ctx, id, "+", true) },
@@ -97,13 +99,15 @@ func userAndRecordCalls() calls {
 	return calls{
 		"user_token_set":          func() error { return node.SetToken(ctx, other, "text", 0) },
 		"user_token_set_expiring": func() error { return node.SetExpiringToken(ctx, other, "text", 1, false, 60) },
-		"device_token_set":        func() error { return node.SetDeviceToken(ctx, wkim.DeviceToken{UID: other, DeviceID: "text", Token: "text"}) },
-		"device_sign_out":         func() error { return node.SignOut(ctx, wkim.SignOut{UID: other, DeviceID: "text"}) },
-		"user_device_quit":        func() error { return node.QuitDevice(ctx, other, 0) },
-		"user_kick":               func() error { return node.Kick(ctx, other) },
-		"user_erase":              func() error { return node.EraseUser(ctx, spare) },
-		"user_system_change":      func() error { return node.RemoveSystemUsers(ctx, other) },
-		"node_conn_kick":          func() error { return node.KickConnection(ctx, wkim.Connection{UID: other, ID: 1}) },
+		"device_token_set": func() error {
+			return node.SetDeviceToken(ctx, wkim.DeviceToken{UID: other, DeviceID: "text", Token: "text"})
+		},
+		"device_sign_out":    func() error { return node.SignOut(ctx, wkim.SignOut{UID: other, DeviceID: "text"}) },
+		"user_device_quit":   func() error { return node.QuitDevice(ctx, other, 0) },
+		"user_kick":          func() error { return node.Kick(ctx, other) },
+		"user_erase":         func() error { return node.EraseUser(ctx, spare) },
+		"user_system_change": func() error { return node.RemoveSystemUsers(ctx, other) },
+		"node_conn_kick":     func() error { return node.KickConnection(ctx, wkim.Connection{UID: other, ID: 1}) },
 		"profile_set/user": func() error {
 			return people.SetProfile(ctx, wkim.Person(user), wkim.ProfileName, wkim.Profile{Name: "text"})
 		},

@@ -77,7 +77,7 @@ class Routes(Case):
         source = "".join(path.read_text() for path in (srv.ROOT / "lib/node").rglob("*.c"))
         reads = set(re.findall(r"^int (wkim_\w+)\([^{;]*\{\s*WK_REMOTE_READ\(", source, re.M))
         listed = set(re.findall(r"/rpc/v1/(\w+)", (srv.ROOT / "lib/http/reads.def").read_text()))
-        short = {"access_check", "avatar_upload", "channel_get", "channel_list_has", "conversation_unread_total", "file_upload",
+        short = {"access_check", "avatar_upload", "channel_get", "channel_list_has", "conversation_unread_total", "device_token_check", "file_upload",
                  "file_upload_with", "group_joining", "group_preview", "limits_get", "message_own", "node_health", "node_may_stop", "room_get",
                  "room_state_get", "token_check", "user_erasure"}
         self.assertEqual(reads - listed, {"wkim_" + name for name in short})

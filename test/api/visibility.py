@@ -457,7 +457,7 @@ OUTLETS = {
     "retry": whole("/conversation/retry", "", lambda p: {"channels": [p.channel]}),
     "unread": Outlet("/conversations/unread", unread),
     "messages": live("", "text reply pinned", "RECV"),
-    "streams": live("stream.delta stream.snapshot stream.finish stream.close stream.cancel stream.error",
+    "streams": live("stream.open stream.delta stream.snapshot stream.finish stream.close stream.cancel stream.error",
                     "delta late snapshot custom end private", r"stream\..*|cited"),
     "hints": live("message_updated", "id", "message_updated"),
     "changes": live("messages_changed", "", "messages_changed"),

@@ -13,12 +13,14 @@ import server as srv
 import wkproto
 from access import SEARCH, text
 from client_rules import WebSocketClient
+from file_store import fetch
 from manager import ACCOUNTS, Manager
 from pushed import Pushed, register
 from test_datasource import Source
 from test_export import export, records, run, write
 from thread_channels import THREAD, Thread, texts, thread_of
 from updates import User, b64, edit, enable_hints
+from visibility import erase
 
 SENT, NO_MEMBER, DENIED, NO_ROOT, NOT_ALLOWED, NOT_LISTED, BAD_ID, BANNED, DISBANDED = 1, 3, 4, 5, 11, 13, 16, 19, 24
 RED_DOT, SYNC_ONCE = 2, 4
@@ -180,6 +182,19 @@ class OneServer(Case):
         thread.backend.ok("/channel/retention", max_messages=3)
         Manager([self.server], "admin").call("POST", "user/erase", uid="gone")
         srv.eventually(lambda: self.assertEqual(thread.seen_by("sam"), ["kept"]), 60)
+
+    def test_an_erasure_is_done_only_when_the_replies_to_the_users_own_root_are_gone(self) -> None:
+        thread = self.thread("author", "una")
+        thread.reply("author", "an erased reply")
+        erase(self.server, "author")
+        stream = {"stream_id": self.server.post("/cluster/backup/stream", {})[1]["stream_id"]}
+        saved = b""
+        while chunk := fetch(f"{self.server.base}/cluster/backup/stream/read", "POST", json.dumps({**stream, "offset": len(saved)}),
+                             {"token": self.server.token}).body:
+            saved += chunk
+        self.server.post("/cluster/backup/stream/close", stream)
+        self.assertTrue(saved)
+        self.assertNotIn(b"an erased reply", saved)
 
     def test_bad_requests_name_their_cause(self) -> None:
         thread, tom = self.thread("tom"), self.connect("tom")

@@ -29,6 +29,7 @@ struct finding {
     struct wk_buf request, commands, resume;
     struct wk_buf chat; /* the key of the previous message's channel */
     bool keeps_record;  /* retention.keepAbuseRecords */
+    bool drops_roots;   /* A command of this step may end a thread channel. */
     uint32_t found;
     size_t scanned_bytes;
     int (*visit)(struct finding *f, const struct wk_browse_row *row);
@@ -183,6 +184,7 @@ static int find_message(struct finding *f, const struct wk_browse_row *row)
     wk_buf_u64(&f->request, row->seq);
     im_drop_encode(f->is->im, &f->request, &r, row->u.record.n);
     find_emit(f, IM_DROP);
+    f->drops_roots |= channel.has_threads;
     return WKIM_OK;
 }
 
@@ -354,8 +356,10 @@ bool im_erasure_advance(struct im_erasure *e, uint32_t slots, uint32_t level)
 static int find_row(void *arg, const struct wk_browse_row *row)
 {
     struct finding *f = arg;
+    /* The next step sees whether the thread has ended, and then waits until its rows are gone. */
+    const bool may_end = f->drops_roots && row->channel.type == WKIM_CHANNEL_THREAD;
 
-    if (f->scanned_bytes >= SCANNED_BYTES_MAX || f->found >= FOUND_MAX) {
+    if (f->scanned_bytes >= SCANNED_BYTES_MAX || f->found >= FOUND_MAX || may_end) {
         wk_buf_bytes(&f->resume, row->key.p, row->key.n);
         return f->resume.oom ? WKIM_ENOMEM : 1;
     }

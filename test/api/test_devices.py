@@ -250,6 +250,13 @@ class Moving(Base):
         self.command(self.server, "import", old.root / "bundle", "--merge")
         self.server.start()
         self.assertEqual([self.admits("later", later), self.admits("kept", kept)], [False, True])
+        self.assertEqual(devices(self.server, self.uid), {})
+
+    def test_a_connection_replaces_only_one_of_the_device_that_its_jwt_names(self) -> None:
+        self.server = self.new_server().start()
+        self.connect("b", self.jwt(device_id="b"))
+        self.connect("b", self.jwt(device_id="a"))
+        self.assertEqual(sorted(row["device_id"] for row in self.online()), ["a", "b"])
 
     def test_a_connection_that_a_crash_has_ended_is_reported(self) -> None:
         hooks = Pushed(self)

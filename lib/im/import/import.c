@@ -24,6 +24,7 @@
 #include "im/message/message.h"
 #include "im/profile.h"
 #include "im/records/records.h"
+#include "im/push_requests.h"
 #include "im/push_store.h"
 #include "im/skipped.h"
 #include "im/update/update.h"
@@ -479,9 +480,25 @@ static int import_profile(struct import *i)
     return rc < 0 ? rc : WKIM_OK;
 }
 
+/* An old bundle must not bring back the registration of a device that was signed out since. */
 static int import_push_device(struct import *i)
 {
-    return im_push_store_add(i->registry, wk_cursor_rest(&i->row));
+    const wkim_slice row = wk_cursor_rest(&i->row);
+    struct wk_buf devices = WK_BUF_INIT;
+    struct wk_cursor c = wk_cursor(row);
+    struct im_registration d;
+
+    if (!im_registration_next(&d, &c))
+        return WKIM_EPROTO;
+    const int rc = im_row_get(i->is, IM_TABLE_DEVICES, d.uid, &devices);
+    const wkim_slice id = d.made_by.n ? d.made_by : im_device_of(d.device_id);
+    const uint64_t revoked_ms =
+        im_device_facts_of(wk_buf_slice(&devices), d.device_flag, id).revoked_ms;
+
+    wk_buf_fini(&devices);
+    if (rc != WKIM_OK || (revoked_ms && d.registered_ms <= revoked_ms))
+        return rc;
+    return im_push_store_add(i->registry, row);
 }
 
 static int import_file(struct import *i)

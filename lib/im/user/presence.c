@@ -169,7 +169,9 @@ static void presence_kick_older(struct im_slot *is, const struct im_login *fresh
         struct im_login *old = presence_login_at(it);
         if (old->number >= fresh->number || old->kicked || old->coming || old->flag != fresh->flag)
             continue;
-        const bool same_device = wk_slice_eq(im_login_device(old), im_login_device(fresh));
+        const bool same_device =
+            wk_slice_eq(im_login_device(old), im_login_device(fresh)) &&
+            wk_slice_eq(im_login_signed_in_as(old), im_login_signed_in_as(fresh));
         if (same_device || fresh->level == WKIM_DEVICE_MASTER)
             presence_push_out(is, old, same_device);
     }

@@ -23,11 +23,13 @@ fail() {
 }
 
 # Any node can back up the whole cluster. The exit status 3 says that the job has run, and has told the nodes why it failed.
+# A node that rejects the job's token has been told nothing.
 # shellcheck disable=SC2016
 job='for node in node1 node2 node3; do
     wkim-backup --set "httpAddr=$node:5001" "$@" && exit
     code=$?
-    [ $code != 1 ] || told=3
+    wkim-server status --set "httpAddr=$node:5001" >/dev/null 2>&1
+    [ $? = 2 ] || [ $code != 1 ] || told=3
 done
 exit "${told:-$code}"'
 if [ -n "$restic" ]; then set -- --restic; else set -- /backups "$keep"; fi

@@ -329,7 +329,7 @@ int wk_import(wkim_config *cfg, const struct wk_options *o)
     if (!o->dry_run && o->skip_seq)
         printf("every channel continues %s sequence numbers later\n", o->skip_seq);
     if (!o->dry_run && o->n_bundles)
-        printf("users who were erased after the export are back:\n  " WK_ERASE_AGAIN "\n");
+        printf("if users were erased after the export, they are back:\n  " WK_ERASE_AGAIN "\n");
     if (o->n_from_v2)
         import_print_keys(cfg);
     if (!o->dry_run && !wk_process_warn_if_not_kept())

@@ -107,7 +107,8 @@ class Scene:
 
     def body(self, path, channel):
         """The fields that this route takes."""
-        return taken(path, self.body_of_all(path, channel), by_client=True)
+        own = {"device_id": "lost"} if path == "/device/quit" else {}   # Only the client port has this route.
+        return {**taken(path, self.body_of_all(path, channel), by_client=True), **own}
 
     def body_of_all(self, path, channel):
         message, cursor, file = self.things[channel["channel_type"]]

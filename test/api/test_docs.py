@@ -154,8 +154,9 @@ class Docs(srv.Running, unittest.TestCase):
             [page] = self.ok("POST", "/feed/read", {"cursors": [{"slot": whole["slot"], "cursor": ""}]})["slots"]
             whole = {**whole, "cursor": page["cursor"]}
         if path == "/cluster/backup/stream":
-            status, self.stream = self.server.call(method, where)
-            return status, self.stream
+            status, opened = self.server.call(method, where)
+            self.stream = {"stream_id": opened["stream_id"]}
+            return status, opened
         if body is None and path == "/cluster/backup/stream/files":   # It needs a stream with files that was read to its end.
             self.ok("POST", "/cluster/backup/stream/close", self.stream)
             self.stream, offset = {"stream_id": self.ok("POST", "/cluster/backup/stream?files=1")["stream_id"]}, 0

@@ -23,7 +23,7 @@ from updates import ROOM, User
 HTTP_ONLY = {"/route", "/file/upload", "/file/links", "/file/list"}
 HEADERS = "X-WK-Content-Epoch", "X-WK-Upgrade-Needed", "Retry-After", "WWW-Authenticate"
 # These depend on the moment of the call.
-VOLATILE = re.compile(rb'"(cost|version|coverage|next_cursor|cursor|next_update_cursor)": ?("[^"]*"|\d+)')
+VOLATILE = re.compile(rb'"(cost|version|coverage|next_cursor|cursor|next_update_cursor|current)": ?("[^"]*"|\w+)')
 LONG_PAGE = {**ROOM, "limit": 100}
 PATIENT = {"limits": {"httpRequestTimeout": "10m"}}
 PUBLISHED = {"clientApi": {"onSockets": True}}

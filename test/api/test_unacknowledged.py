@@ -126,7 +126,7 @@ class Unacknowledged(srv.Running, unittest.TestCase):
         self.assertEqual(self.told(message_id), ([], []))
 
     def test_a_dialect_keeps_its_rule_for_offline_users(self) -> None:
-        self.start(["bob"], compat=["wukongim3"])
+        self.start(["bob"], compat=["wukongim3"], messageRetry={"on": True})
         message_id = self.deliver(self.connect("bob"))
         self.drain()
         self.expect(message_id, ["bob-phone"], ["ann"])

@@ -333,7 +333,7 @@ TEST_FN void make_message(struct maker *m, uint8_t v, struct wk_packet *p)
     case WK_PACKET_SEND:
         p->u.send = (struct wk_send){ setting, M_U8, M_U32, v >= 3 ? M_U32 : 0, make_str(m),
                                       stream ? make_str(m) : none, make_str(m), make_str(m),
-                                      topic ? make_str(m) : none, make_bytes(m, 300) };
+                                      topic ? make_str(m) : none, make_bytes(m, 300), none };
         break;
     case WK_PACKET_SENDACK:
         p->u.sendack = (struct wk_sendack){ M_I64, M_U32, make_seq(m, v), M_U8,

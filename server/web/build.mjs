@@ -79,9 +79,9 @@ async function buildElement(from, to) {
   const small = { ...options, target: ['es2022', 'safari15'] };
   await esbuild.build({ ...small, entryNames, entryPoints: LAZY.map((name) => source(`${name}.ts`)) });
   small.plugins = [...small.plugins, builtAlready(await readdir(to))];
-  // No other bundle sees these.
+  // No other bundle sees these, and none is the key of a text.
   const mangleProps = new RegExp('^(dropsAnswers|hasLine|hasUser|isConfirmed|mayWatch|askSoon|members|known|doubt|refresh|isAwake|isReady|isOffline|recall|draw'
-    + '|onMessage|renew|leave|hear|check|retry|fail|report|line|next|frame|until|take|down|update|count|node|start|stop)$');
+    + '|onMessage|renew|leave|hear|check|tryAgain|fail|report|line|next|frame|until|take|down|update|count|node|start|stop)$');
   await esbuild.build({ ...small, mangleProps, entryPoints: [source('embed.ts'), source('unread.ts')] });
   await esbuild.build({ ...small, entryNames, entryPoints: [source('service.ts')] });
   const { metafile } = await esbuild.build({ ...options, splitting: true, entryNames, entryPoints: [source('frame.ts'), path.join(from, 'app.css')] });

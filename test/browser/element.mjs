@@ -148,6 +148,7 @@ const tests = {
         await eventually(async () => (await heard(app, 'error')).length, 1);
         const [{ code, message }] = await heard(app, 'error');
         assert.equal(await app.getByRole('alert').textContent(), 'The chat is not available at the moment.');
+        assert.equal(await app.getByRole('button', { name: 'Try again' }).count(), 1);
         if (app === page) assert.deepEqual([code, message.includes(host.unlisted)], ['origin_refused', true]);
         assert.equal(await host.connections('uwe'), 0);
         assert.match(String(problems.splice(0)), /frame-ancestors/); // Last, because the browser may report another refusal meanwhile.

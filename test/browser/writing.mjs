@@ -27,7 +27,7 @@ async function markdown({ server, ann, world }) {
   assert.deepEqual(await last(ann, '.text :is(a, img)', (all) => all.map((el) => [el.href, getComputedStyle(el, '::after').content])),
     [['https://example.org/a', 'none'], ['https://example.org.example.net/', '" (example.org.example.net)"']]);
   await picture(world, 'ann', 'markdown');
-  for (const typed of ['¯\\_(ツ)_/¯', 'a  b\n\n\n    c &amp; snake_case_name', '[note]: https://example.org', 'Title\n---', '#', '>', '2*3*4, 2**3**4',
+  for (const typed of ['¯\\_(ツ)_/¯', 'a  b\n\n\n    c &amp; snake_case_name', '[note]: https://example.org', 'Title\n---', '#', '>', '>5 kg', '2*3*4, 2**3**4',
     'in __init__.py', '**/*.pyc and **/*.log', 'k7*tree*42', `**${'long '.repeat(2001)}text**`]) {
     await write(typed);
     assert.equal((await texts(ann)).at(-1), typed);

@@ -35,6 +35,7 @@ const parsers: Record<Author, Parser> = {
   person: makeParser(['code', 'entity', 'heading', 'hr', 'lheading', 'list', 'reference', 'table']),
 };
 const MARK = /^[*_~`[\]<>]/; // A backslash escapes only these.
+const COMPARISON = /^ *>[\d=]/m; // ">5 kg" is no quote.
 const NEAR = 100; // How far a backslash looks for the rest of its path, so that long words cost no more.
 
 /** The signs at this position if they belong to a name, a pattern or a path, as in 2*3*4, __init__.py and \\nas\_new. */
@@ -104,7 +105,7 @@ function keepsAll(text: string, tokens: Token[]): boolean {
     if (token.type === 'link_open') addresses.push(token.info === 'auto' ? '' : token.attrGet('href'));
     return token.type === 'link_close' ? addresses.pop() : token.content;
   });
-  return withoutMarks(kept.join('')) === withoutMarks(text);
+  return !COMPARISON.test(text) && withoutMarks(kept.join('')) === withoutMarks(text);
 }
 
 /** Undefined if the text has no formatting, or nothing else, or would lose by it. Such a text is shown exactly as it was typed. */

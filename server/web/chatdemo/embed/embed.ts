@@ -69,7 +69,7 @@ class WkimChat extends Shell {
     this.#note.hidden = true;
     this.#note.append(this.#text, this.#button);
     this.#root.append(this.#probe, this.#note);
-    this.#button.onclick = () => this[LIFE].retry();
+    this.#button.onclick = () => this[LIFE].tryAgain();
     this.#probe.ontransitionend = () => this.#look();
   }
 

@@ -100,7 +100,7 @@ export class Life implements Member {
   }
 
   /** The user has pressed the element's button. */
-  retry(): void {
+  tryAgain(): void {
     this.#reported = '';
     held.until = 0;
     this.start();

@@ -20,7 +20,6 @@ from test_datasource import Source
 from test_export import export, records, run, write
 from thread_channels import THREAD, Thread, texts, thread_of
 from updates import User, b64, edit, enable_hints
-from visibility import erase
 
 SENT, NO_MEMBER, DENIED, NO_ROOT, NOT_ALLOWED, NOT_LISTED, BAD_ID, BANNED, DISBANDED = 1, 3, 4, 5, 11, 13, 16, 19, 24
 RED_DOT, SYNC_ONCE = 2, 4
@@ -186,7 +185,9 @@ class OneServer(Case):
     def test_an_erasure_is_done_only_when_the_replies_to_the_users_own_root_are_gone(self) -> None:
         thread = self.thread("author", "una")
         thread.reply("author", "an erased reply")
-        erase(self.server, "author")
+        operator = Manager([self.server], "admin")
+        operator.call("POST", "user/erase", uid="author")
+        srv.wait_for(lambda: operator.get("user/erase", uid="author")["state"] == "done", 60)
         stream = {"stream_id": self.server.post("/cluster/backup/stream", {})[1]["stream_id"]}
         saved = b""
         while chunk := fetch(f"{self.server.base}/cluster/backup/stream/read", "POST", json.dumps({**stream, "offset": len(saved)}),

@@ -103,7 +103,7 @@ async function launchTeam(context, ben) {
   await say(zoe, 'Our **plan**:\n1. Tag `v1.0`\n2. Publish [the notes](https://example.org/notes)\n> Thursday at ten');
   await ben.click('.chat-row:has-text("Launch team")');
   await showsPicture(ben);
-  await eventually(() => all(ben, '.text li'), ['Tag v1.0', 'Publish the notes']);
+  await eventually(() => all(ben, '.text strong, .text code'), ['plan', 'v1.0']);
   await screenshots(zoe, 'launch');
   await zoe.close();
 }

@@ -20,7 +20,8 @@ static void an_empty_focus_list_wants_everything(void **state)
     (void)state;
 
     for (int e = 0; e < WK_WEBHOOK_EVENTS; e++) {
-        assert_int_equal(wk_webhook_focused(NULL, 0, e), e != WK_WEBHOOK_STREAM);
+        assert_int_equal(wk_webhook_focused(NULL, 0, e), e != WK_WEBHOOK_STREAM &&
+                         e != WK_WEBHOOK_SESSION && e != WK_WEBHOOK_LOOP);
         assert_int_equal(wk_webhook_focused(names, 2, e), e == WK_WEBHOOK_NOTIFY);
         assert_false(wk_webhook_focused(names + 1, 1, e));
     }

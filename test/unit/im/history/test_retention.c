@@ -440,9 +440,9 @@ static void events_go_with_their_message(void **state)
         assert_int_equal(event(group, "s1", "1", "stream.snapshot"), WKIM_OK);
         assert_int_equal(event(group, "s1", "2", "stream.delta"), WKIM_OK);
         assert_int_equal(event(group, "s2", "3", "stream.snapshot"), WKIM_OK);
-        cl_advance(&c, 1000); /* the delta is in the log */
+        cl_advance(&c, 1000); /* The delta is in the log, and so is the writer's pause. */
         assert_int_equal(rows_of(group, IM_TABLE_LANE), 2);
-        assert_int_equal(rows_of(group, IM_TABLE_CHUNK), 1);
+        assert_int_equal(rows_of(group, IM_TABLE_CHUNK), 2);
         if (how)
             trim(group, 1);
         else

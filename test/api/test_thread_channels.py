@@ -4,6 +4,7 @@
 usage: python3 test/api/test_thread_channels.py [-v]
 """
 import json
+import re
 import shutil
 import unittest
 from typing import Any, ClassVar
@@ -13,7 +14,6 @@ import server as srv
 import wkproto
 from access import SEARCH, text
 from client_rules import WebSocketClient
-from file_store import fetch
 from manager import ACCOUNTS, Manager
 from pushed import Pushed, register
 from test_datasource import Source
@@ -183,19 +183,21 @@ class OneServer(Case):
         srv.eventually(lambda: self.assertEqual(thread.seen_by("sam"), ["kept"]), 60)
 
     def test_an_erasure_is_done_only_when_the_replies_to_the_users_own_root_are_gone(self) -> None:
-        thread = self.thread("author", "una")
-        thread.reply("author", "an erased reply")
+        for _ in range(30):   # The scan meets about every second root before its thread.
+            self.thread("author").reply("author", "an erased reply")
         operator = Manager([self.server], "admin")
-        operator.call("POST", "user/erase", uid="author")
-        srv.wait_for(lambda: operator.get("user/erase", uid="author")["state"] == "done", 60)
-        stream = {"stream_id": self.server.post("/cluster/backup/stream", {})[1]["stream_id"]}
-        saved = b""
-        while chunk := fetch(f"{self.server.base}/cluster/backup/stream/read", "POST", json.dumps({**stream, "offset": len(saved)}),
-                             {"token": self.server.token}).body:
-            saved += chunk
-        self.server.post("/cluster/backup/stream/close", stream)
-        self.assertTrue(saved)
-        self.assertNotIn(b"an erased reply", saved)
+
+        def is_done() -> bool:
+            return bool(operator.get("user/erase", uid="author")["state"] == "done")
+
+        def failures() -> list[str]:
+            return re.findall(r'^wkim_job_fail.*"erasure".*', self.server.call("GET", "/metrics", port="manager")[1], re.MULTILINE)
+        before = failures()
+        with self.server.hold("retention"):   # That removes the rows of a thread which has ended.
+            operator.call("POST", "user/erase", uid="author")
+            srv.wait_for(lambda: is_done() or failures() != before, 60)
+            self.assertFalse(is_done())
+        srv.wait_for(is_done, 60)
 
     def test_bad_requests_name_their_cause(self) -> None:
         thread, tom = self.thread("tom"), self.connect("tom")

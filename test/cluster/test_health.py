@@ -181,7 +181,7 @@ class Failures(Site):
         procedures |= {"the-public-address-does-not-answer"}  # test/api/test_public_address.py
         procedures |= {"the-data-folder", "unfilled-secrets", "unknown-keys"}  # These need no cluster, and test/api has them.
         procedures |= {"nodes-do-not-find-each-other", "clients-get-the-wrong-address", "websocket-fails-behind-a-proxy",
-                       "without-a-managertoken", "dialects", "logins-are-refused", "acknowledgements-are-slow", "limit-disk-usage",
+                       "without-a-managertoken", "logins-are-refused", "acknowledgements-are-slow", "limit-disk-usage",
                        "an-upgrade-is-stuck", "rollback", "retention-in-a-cluster", "all-nodes-were-restored-from-snapshots",
                        "what-saturates-first"}
         self.assertEqual(set(re.findall(r"#([\w-]+)\)", symptoms)) - {row.section for row in (QUICK | SLOW).values()}, procedures)

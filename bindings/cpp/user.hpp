@@ -53,9 +53,15 @@ struct SignIn : detail::Growing {
         const wkim_device *d = wkim_reply_device(r, i);
         if (!d)
             return {};
-        return { {},         detail::text(d->uid), detail::text(d->device_id), d->device_flag,
-                 d->session_id, d->node_id,        d->signed_in_ms,            d->connections,
-                 d->own_token != 0 };
+        return {{},
+                detail::text(d->uid),
+                detail::text(d->device_id),
+                d->device_flag,
+                d->session_id,
+                d->node_id,
+                d->signed_in_ms,
+                d->connections,
+                d->own_token != 0};
     }
 };
 

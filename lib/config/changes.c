@@ -150,8 +150,8 @@ static void changes_say_switch(const wkim_config *c, enum wk_compat which, const
 
 void wk_changes_report_dialect(const wkim_config *c, wkim_config_report_fn report, void *user)
 {
-    const bool signs = *wkim_config_get(c, "webhook.secret") ||
-                       *wkim_config_get(c, "webhook.before_send.secret");
+    const bool signs =
+        *wkim_config_get(c, "webhook.secret") || *wkim_config_get(c, "webhook.before_send.secret");
 
     if (signs)
         changes_say_switch(c, WK_COMPAT_TIMED_SIGNATURE,

@@ -156,8 +156,8 @@ struct edit {
     wkim_slice uid, device_id, digest;
     bool all, by_flag;
     int device_flag;
-    wkim_slice only_device;      /* It narrows `all` and by_flag, unless it is empty. */
-    wkim_slice spared;           /* a row of IM_TABLE_DEVICES, whose sign-ins those two spare */
+    wkim_slice only_device; /* It narrows `all` and by_flag, unless it is empty. */
+    wkim_slice spared;      /* a row of IM_TABLE_DEVICES, whose sign-ins those two spare */
     uint64_t until_ms;
     struct wk_cursor spellings;  /* of the token of `add` */
     struct im_registration *add; /* may be NULL */

@@ -68,10 +68,10 @@ bool im_restored_next_needed(uint8_t column, struct wk_cursor *rows, wkim_slice 
 
 bool im_restore_keeps(wkim_slice key)
 {
-    static const uint8_t tables[] = { WK_TABLE_APPLIED,   WK_TABLE_VALUE,    IM_TABLE_HOLDER,
-                                      IM_TABLE_DELIVERED, IM_TABLE_KICK,     IM_TABLE_SECRETS,
-                                      IM_TABLE_RESTORE,   IM_TABLE_REHEARSAL,
-                                      IM_TABLE_DEVICE_KICK };
+    static const uint8_t tables[] = {
+        WK_TABLE_APPLIED, WK_TABLE_VALUE,   IM_TABLE_HOLDER,    IM_TABLE_DELIVERED,  IM_TABLE_KICK,
+        IM_TABLE_SECRETS, IM_TABLE_RESTORE, IM_TABLE_REHEARSAL, IM_TABLE_DEVICE_KICK
+    };
 
     return key.n && memchr(tables, key.p[0], sizeof(tables));
 }

@@ -26,8 +26,8 @@ struct wk_before_send {
     struct wk_curl_loop loop;
     const struct wk_log *log;
     char *url;
-    struct im_secret *secret;        /* the node's, or the next one */
-    struct im_secret own_secret;     /* webhook.before_send.secret */
+    struct im_secret *secret;    /* the node's, or the next one */
+    struct im_secret own_secret; /* webhook.before_send.secret */
     bool signs_time;
     long timeout_ms;                 /* of libcurl */
     long active, window, window_max; /* requests under way, and how many may be */
@@ -204,8 +204,8 @@ static bool before_send_init(struct wk_before_send *hook, wkim_node *node, const
     hook->url =
         wk_out_url(wkim_config_get(cfg, "webhook.before_send.http_addr"), "msg.before_send");
     const char *secret = wkim_config_get(cfg, "webhook.before_send.secret");
-    hook->own_secret = (struct im_secret){ PTHREAD_MUTEX_INITIALIZER, wk_strdup(secret),
-                                           wk_strdup("") };
+    hook->own_secret =
+        (struct im_secret){ PTHREAD_MUTEX_INITIALIZER, wk_strdup(secret), wk_strdup("") };
     if (!hook->own_secret.text || !hook->own_secret.previous)
         return false;
     hook->secret = *secret ? &hook->own_secret : &node->webhook_secret;

@@ -210,9 +210,9 @@ void wk_manager_user_kick(struct wk_req *r)
     else if (!body.device_id.n && wk_decode_member(r->root, "device_id"))
         wk_page_refuse(r, 400, "device_id must not be blank");
     else if (body.device_id.n)
-        wk_page_call(r, wk_answer_then_ok,
-                     wkim_device_sign_out(wk_req_node(r), &device, wk_req_queue(r),
-                                          WKIM_TAG(&r->call)));
+        wk_page_call(
+            r, wk_answer_then_ok,
+            wkim_device_sign_out(wk_req_node(r), &device, wk_req_queue(r), WKIM_TAG(&r->call)));
     else
         wk_page_call(r, wk_answer_then_ok,
                      wkim_user_kick(wk_req_node(r), body.uid, (int)flag, wk_req_queue(r),

@@ -102,9 +102,8 @@ int im_check_stored(struct im_slot *is, const struct wk_channel_key *key, wkim_s
 {
     const struct checking x = { .check = { .uid = uid, .action = WKIM_ACTION_READ }, .is = is };
     struct im_verdict v = { .first_seq = 0 };
-    const int rc = im_is_thread(key)
-                       ? WKIM_EDENIED
-                       : check_judge(&x, &(struct im_source_ask){ .key = *key }, &v);
+    const int rc = im_is_thread(key) ? WKIM_EDENIED
+                                     : check_judge(&x, &(struct im_source_ask){ .key = *key }, &v);
 
     *first_seq = v.first_seq;
     return rc;

@@ -40,8 +40,7 @@ static struct im_channel *prefetch_channels(struct im_slot *is, const struct sen
 
     if (s->record.flags & WKIM_FLAG_NO_PERSIST && !s->head.in_thread)
         return im_channel_want(is, &base, parts);
-    struct im_channel *ch =
-        im_channel_want(is, &stored, IM_PART_MSGNOS | (has_lists ? parts : 0));
+    struct im_channel *ch = im_channel_want(is, &stored, IM_PART_MSGNOS | (has_lists ? parts : 0));
     if (ch ? im_skip_may_be_due(is, ch) : is->restored.state.skip != 0)
         (void)im_skips_get(is->slot, &stored, &(struct im_skips){ 0 });
     if (ch && ch->row.has_sleepers)

@@ -75,7 +75,9 @@ static struct im_device *devices_surplus_revocation(const struct im_devices_edit
     struct im_device *oldest = NULL;
     size_t n = 0;
 
-    for (struct im_device *d = e->all; d < e->all + e->n; d++) {
+    for (size_t i = 0; i < e->n; i++) {
+        struct im_device *d = &e->all[i];
+
         if (!devices_is_revocation(d))
             continue;
         n++;

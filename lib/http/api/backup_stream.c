@@ -66,6 +66,7 @@ void wk_api_backup_open(struct wk_req *r)
         return;
     }
     const int rc = wkim_backup_stream_open_with(wk_req_node(r), &o, &id);
+    const bool has_bucket = o.files && wk_file_store_is_bucket(wk_req_node(r));
 
     if (rc == WKIM_EBUSY)
         wk_answer_coded(r, 409, "backup_running", wkim_last_error()->text);
@@ -73,7 +74,7 @@ void wk_api_backup_open(struct wk_req *r)
         wk_respond(r, 200,
                    json_pack("{s:I, s:o*, s:o*}", "stream_id", (json_int_t)id, "files_dir",
                              o.files ? wk_doc_text(wk_str(folder ? folder : "")) : NULL, "bucket",
-                             wk_file_store_is_bucket(wk_req_node(r)) ? json_true() : NULL));
+                             has_bucket ? json_true() : NULL));
 }
 
 static void stream_send_chunk(struct wk_http_call *c, const wkim_reply *reply)
